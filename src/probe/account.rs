@@ -14,10 +14,12 @@ use super::sample::{self, Part, Sample, Skipped};
 use super::work::Work;
 use crate::term::Term;
 
-/// Fewer bytes than this are not large on any node. An empty one uses about as many.
+/// The minimum number of bytes that counts as large on any node. An empty node uses about this much
+/// in total.
 pub(super) const LARGE_BYTES: u64 = 50_000_000;
 
-/// A table with fewer objects, such as the registry of a library, is an unlikely holder of memory.
+/// The minimum number of objects for which a table is suspected of holding unexplained binaries. A
+/// smaller table, such as the registry of a library, is unlikely to hold much memory.
 const MANY_OBJECTS: u64 = 100;
 
 /// Where a node's memory and CPU time go, who waits for whom, what runs out, and what fails. It is
@@ -216,7 +218,7 @@ impl Account {
         let [_, dirty_cpu, dirty_io] = now.utilization_since(before).map(|shares| {
             (!shares.is_empty()).then(|| shares.iter().sum::<f64>() / shares.len() as f64)
         });
-        // Without a limit, cgroups v1 report nearly 2^63.
+        // Treat a huge limit as no limit, because cgroups v1 report nearly 2^63 if none is set.
         let container_memory = system.and_then(|it| it.container_memory);
         let container_memory = container_memory.filter(|(_, limit)| *limit < 1 << 60);
         let apart = now.mnesia_apart.iter().flatten();
@@ -266,9 +268,13 @@ impl Kind {
 }
 
 impl Queue {
-    /// Returns whether these failures can come from waiting here. A pool or a lock refuses its
-    /// callers in many ways, but another server only lets their calls time out. That matters where
-    /// all requests are of one kind: their crashes flood the logger, and not the other way round.
+    /// Returns whether waiting in this queue can be the cause of `errors`. The failing processes
+    /// must be of the same kind as some of the callers.
+    ///
+    /// If their call timed out at a known server, that must be this queue's server. Otherwise a
+    /// pool or a lock can explain any error, because it refuses callers in many ways, but an
+    /// ordinary server explains only timeouts. Without that rule, crashing requests that flood the
+    /// logger would be blamed on the queue at the logger.
     pub(super) fn may_cause(&self, errors: &Errors) -> bool {
         let fits = match &errors.callee {
             Some(callee) => self.server.as_ref().is_some_and(|it| it.is_same(callee)),
@@ -446,8 +452,10 @@ fn gaps(now: &Sample) -> Vec<Gap> {
     gaps.into_iter().flatten().chain(skipped).collect()
 }
 
-/// Names the tables whose binaries are unknown, if the binaries that no process and no other table
-/// explains are large, and over a quarter of the node's memory.
+/// Returns a `Gap` that names up to three tables whose binaries the probe could not read.
+///
+/// Returns `None` unless those tables could hide much memory: the binaries that no process and no
+/// other table accounts for must exceed both `LARGE_BYTES` and a quarter of the node's memory.
 fn unread_tables(now: &Sample) -> Option<Gap> {
     let memory = now.vitals.memory?;
     let in_processes = now.kinds.iter().map(|it| it.binaries);

@@ -63,12 +63,12 @@ pub(super) struct Activity {
     pub(super) message_queue_len: u64,
     pub(super) reductions: u64,
     pub(super) wait: Option<Waiting>,
-    /// The process that has spawned it. Only a process with a `wait` is asked for that.
+    /// The process that spawned this one. The probe reads it only if `wait` is set.
     pub(super) parent: Option<Term>,
-    /// Whether it has a `wait`, and is known not to be a supervisor.
+    /// Whether the process is known not to be a supervisor. It is false unless `wait` is set.
     #[serde(default)]
     pub(super) is_worker: bool,
-    /// Whether it has a `wait`, and its application is still starting.
+    /// Whether the process's application is still starting. It is false unless `wait` is set.
     #[serde(default)]
     pub(super) is_booting: bool,
 }
@@ -122,7 +122,9 @@ impl Activity {
         let Some(wait) = self.wait.as_ref().filter(|_| self.wait == earlier.wait) else {
             return false;
         };
-        // Each look and each new message costs a waiting process a few reductions.
+        // Without the call's reference, assume that it is the same call if the process has done
+        // almost no work. Allow a few reductions, because each of the probe's queries and each new
+        // message costs a waiting process some.
         let messages = self
             .message_queue_len
             .saturating_sub(earlier.message_queue_len);
@@ -131,7 +133,7 @@ impl Activity {
     }
 }
 
-/// The processes of one look.
+/// A snapshot of some processes: what each of them does, and which process it waits for.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(transparent)]
 pub(super) struct Activities(pub(super) Vec<Activity>);

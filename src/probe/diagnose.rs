@@ -1,4 +1,8 @@
 //! Derives findings and observations from what a node has said. [`Problem`] has the thresholds.
+//!
+//! A *judge* is a function that turns the measurements into problems, and says of each whether it
+//! is a finding or only an observation. The module `measurements` defines *reading*, *gauge* and
+//! *look*.
 
 mod limits;
 mod memory;
@@ -19,17 +23,20 @@ use super::stall::Stall;
 use super::{Gap, Probe, ProbeError};
 use crate::term::Term;
 
-/// A node that takes this many seconds for a reading was frozen. It normally takes milliseconds.
+/// A node counts as frozen if it takes this many seconds to answer the request for one reading. It
+/// normally takes milliseconds.
 const FROZEN_SECONDS: u64 = 4;
 
-/// The reductions that our own questions cost a waiting process in one reading, at most.
+/// The maximum number of reductions that the probe's own queries cost a waiting process in one
+/// reading.
 const REDUCTIONS_OF_A_READING: u64 = 8;
 
-/// The reductions that a new message costs a process in a selective receive, at most.
+/// The maximum number of reductions that a new message costs a process that waits in a selective
+/// receive.
 const REDUCTIONS_OF_A_MESSAGE: f64 = 10.0;
 
-/// A value that rises and falls has grown if all of its last third is this many times as high as
-/// all of its first third.
+/// The factor by which a fluctuating series must rise to count as growing. The lowest value of its
+/// last third must exceed the highest value of its first third by this factor.
 const CLEAR_RISE: f64 = 1.5;
 
 impl Probe {
@@ -71,7 +78,8 @@ impl Probe {
         if work::blames_a_kind(&seen, &load) {
             seen.total_rate = Some(self.total_rate(&seen.after, load.interval_seconds).await?);
         }
-        // A burst on a busy node can look like steady growth for one interval.
+        // If anything seems to grow, measure for a second interval and diagnose again. A burst on a
+        // busy node can look like steady growth for one interval.
         let is_growth = |finding: &Finding| match finding.problem {
             Problem::Binaries {
                 bytes_per_second, ..
@@ -100,7 +108,9 @@ pub(super) fn diagnose(node: &str, seen: &Measurements) -> Inspection {
         .iter()
         .filter_map(|it| it.look.as_deref())
         .collect();
-    // The looks miss tasks that exit within milliseconds, but the node's total does not.
+    // If the node's total rate of reductions was measured, attribute the part that living processes
+    // do not explain to processes that have exited. This replaces the estimate from the snapshots
+    // of running processes, which miss tasks that exit within milliseconds.
     if let Some(total) = seen.total_rate {
         let rates = load.account.kinds.iter().map(|it| it.reductions_per_second);
         let living: f64 = rates.map(|it| it as f64).sum();
@@ -142,6 +152,8 @@ pub(super) fn diagnose(node: &str, seen: &Measurements) -> Inspection {
     let (mut findings, mut observations) = (Vec::new(), Vec::new());
     for (mut problem, mut is_finding) in judged {
         match &mut problem {
+            // A busy node is a finding only if it delays a process that has a finding. This
+            // overrides the verdict of `work::judge`.
             Problem::Busy { is_delaying, .. } => (*is_delaying, is_finding) = (starves, starves),
             Problem::Blocked { is_delaying, .. } => *is_delaying = is_finding,
             _ => {}
@@ -162,8 +174,12 @@ pub(super) fn diagnose(node: &str, seen: &Measurements) -> Inspection {
     }
 }
 
-/// Returns whether the work of others delays the process of a problem. Long run queues delay each
-/// process that does not fill them itself, although they may not be why it is stuck.
+/// Returns whether the process that `problem` is about is delayed because other processes occupy
+/// the normal schedulers.
+///
+/// If the run queues are long (`is_congested`), this holds for any mailbox, blocked process or
+/// queue, unless that process uses much CPU time itself. Long run queues delay it even if it is
+/// stuck for another reason.
 fn is_delayed(problem: &Problem, load: &Load, is_congested: bool) -> bool {
     use Problem as P;
     let is_about_waiting = matches!(
@@ -215,12 +231,14 @@ impl Measurements {
         })
     }
 
-    /// Returns whether a process has done next to no work. Each look and each new message costs
-    /// a waiting process a few reductions.
+    /// Returns whether a process has done almost no work, and its mailbox has never shrunk. A few
+    /// reductions are allowed, because each reading and each new message costs a waiting process
+    /// some.
     fn is_stuck(&self, id: &Term) -> bool {
         let reductions = self.gauge(id, |it| it.reductions);
         let messages = self.gauge(id, |it| it.messages);
-        // A message wakes a process in a selective receive, but not a sleeper.
+        // Allow fewer reductions per new message if the process sleeps. A message wakes a process
+        // that waits in a selective receive, but not one that sleeps.
         let sleeps = self.looks[1].get(id).is_some_and(|it| sleeps(&it.stack));
         let for_message = if sleeps { 1.0 } else { REDUCTIONS_OF_A_MESSAGE };
         let for_readings = REDUCTIONS_OF_A_READING * self.readings.len() as u64;

@@ -101,7 +101,8 @@ pub enum ProbeError {
     Dropped(NodeName),
 }
 
-/// The words of [`RpcError::Signal`] would read as if a process of the application had died.
+/// Returns the message for `error`. A kill gets its own text, because the usual message of
+/// `RpcError::Signal` would read as if a process of the application had died.
 fn describe(error: &RpcError) -> String {
     match error {
         RpcError::Signal(reason) if reason.as_atom() == Some("killed") => {

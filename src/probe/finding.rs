@@ -40,8 +40,9 @@ pub struct Finding {
 }
 
 /// What is wrong, and which process is to blame.
-// `beamlink explain` prints the comment of each variant. `ProblemKind` lists the variants for the
-// command. It is exhaustive, so that the command does not compile without words for a new one.
+// `beamlink explain` prints the doc comment of each variant, which it gets from the derived enum
+// `ProblemKind`. That enum is exhaustive, so that the command does not compile until it has a text
+// for each new variant.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(
     feature = "cli",

@@ -34,7 +34,8 @@ impl Group {
         Group {
             name: name(&group.name),
             count: group.count,
-            // A process that has exited meanwhile still has its kind.
+            // Fall back to the group's name if the example has none, which happens if the process
+            // has exited in the meantime.
             example: process_ref(&example.id, example.name.as_ref().or(Some(&group.name))),
             stack: group.stack.iter().map(frame).collect(),
             application_frame: group.own_frame.as_ref().map(frame),

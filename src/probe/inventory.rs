@@ -27,7 +27,8 @@ pub struct Inventory {
     pub working: Option<BTreeMap<String, BTreeSet<String>>>,
 }
 
-/// The kinds of children with whether one of them is old, and whether all children were read.
+/// The children of one supervisor: a list of their kinds, and whether all children were read. Each
+/// kind has a flag that says whether the child already existed at the previous sample.
 type Children = (Vec<(Term, bool)>, bool);
 
 /// What `script/inventory.erl` sends.
@@ -48,7 +49,8 @@ impl Inventory {
             }
         }
         let incomplete = read.supervisors.iter().filter(|(_, (_, has_all))| !has_all);
-        // Our other commands register such names while they run.
+        // Leave out names that start with `beamlink_`. Other beamlink commands register them on the
+        // node only while they run.
         let names = |all: &Vec<Term>| {
             let all = all.iter().map(name);
             all.filter(|it| !it.starts_with("beamlink_")).collect()

@@ -1,6 +1,9 @@
 //! What the probe needs to load its code: free atoms, and a code server that answers.
 //!
 //! A script may need both itself, so these checks call only built-in functions.
+//!
+//! In this module, a *look* is one call of `process_info` for the probe's process or for a server
+//! that loads modules.
 
 use std::time::Duration;
 
@@ -13,22 +16,25 @@ use crate::otp::erpc::{self, Request, RpcError};
 use crate::runtime::Runtime;
 use crate::term::{Atom, Pid, Term};
 
-/// The first visit creates up to about 2,000 atoms, and a node without a free one crashes.
+/// The number of free atoms that the node must have before the probe starts. The first run of the
+/// probe creates up to about 2,000 atoms, and a node crashes if its atom table is full.
 const NEEDED_ATOMS: u64 = 3000;
 
-/// How long the node may take for one call. A job may take as long to start.
+/// How long the node may take for one call. It equals the time limit for starting a job.
 const CALL_LIMIT: Duration = Duration::from_secs(30);
 
-/// The time between two looks.
+/// The time between two checks of whether the probe is waiting for a module to load.
 const PERIOD: Duration = Duration::from_secs(3);
 
-/// The probe gives up after so many looks at the same wait.
+/// The probe gives up after this many checks in a row have found it waiting without progress.
 const LOOKS: u32 = 3;
 
-/// Our own looks cost a waiting process fewer reductions than this.
+/// A process whose reductions rose by less than this has made no progress. The checks themselves
+/// cost a waiting process a few reductions.
 const REDUCTIONS_OF_LOOKS: u64 = 20;
 
-/// The servers that load modules. Their clients wait in the module of the same name.
+/// The registered names of the servers that load modules. A process that calls one of them waits in
+/// a function of the module with the same name.
 const SERVERS: [&str; 2] = ["code_server", "erl_prim_loader"];
 
 async fn call<T: DeserializeOwned>(
@@ -41,7 +47,7 @@ async fn call<T: DeserializeOwned>(
     error::read(&erpc::call(runtime, request.timeout(CALL_LIMIT)).await?)
 }
 
-/// Fails if the atoms of the probe could fill the node's table.
+/// Fails if the atoms that the probe creates could fill the node's atom table.
 pub(super) async fn check_atoms(runtime: &Runtime, node: &NodeName) -> Result<(), ProbeError> {
     let ask = |item| call::<u64>(runtime, node, "system_info", vec![Term::atom(item)]);
     match tokio::try_join!(ask("atom_limit"), ask("atom_count")) {
@@ -53,12 +59,13 @@ pub(super) async fn check_atoms(runtime: &Runtime, node: &NodeName) -> Result<()
             })
         }
         Err(error @ ProbeError::Rpc(RpcError::Timeout(_))) => Err(error),
-        // The start of the job explains any other failure better.
+        // Ignore any other error. Starting the job, which comes next, reports it with a better
+        // explanation.
         _ => Ok(()),
     }
 }
 
-/// One look at a process.
+/// The result of one `process_info` call for a process.
 struct Look {
     function: (Atom, Atom, u8),
     status: Atom,
@@ -95,13 +102,15 @@ async fn look_at_server(runtime: &Runtime, node: &NodeName, server: &'static str
     look(runtime, node, pid.ok()?).await
 }
 
-/// Returns the server that the probe waits for, and reductions that rise if the probe gets on.
+/// Returns the name of the module-loading server that the probe is waiting for, or `None` if it is
+/// not blocked. Also returns a count of reductions, which rises if the probe makes progress.
 async fn find_wait(
     runtime: &Runtime,
     node: &NodeName,
     worker: Option<&Pid>,
 ) -> Option<(&'static str, u64)> {
-    // On an overloaded node, a module takes long although no server is blocked.
+    // Report no wait if either server is running or runnable. On an overloaded node, loading a
+    // module takes long even though no server is blocked.
     let code_server = look_at_server(runtime, node, SERVERS[0]).await?;
     let loader = look_at_server(runtime, node, SERVERS[1]).await;
     if code_server.is_ready() || loader.is_some_and(|loader| loader.is_ready()) {
@@ -112,12 +121,14 @@ async fn find_wait(
         let is_called = |server: &&str| *server == own.function.0.as_str() && !own.is_ready();
         return Some((SERVERS.into_iter().find(is_called)?, own.reductions));
     }
-    // A job that has not started has no pid yet, so the code server stands for it.
+    // The probe's job has not started, so there is no process of ours to examine. Assume that the
+    // job is waiting for the code server, unless that server is idle.
     let is_idle = code_server.messages == 0 && code_server.function.0.as_str() == SERVERS[0];
     (!is_idle).then_some((SERVERS[0], code_server.reductions))
 }
 
-/// Waits until the probe has waited for one module for some seconds. `worker` is its process.
+/// Returns an error once the probe has been stuck for several seconds waiting for a module to load.
+/// Otherwise it never returns. `worker` is the probe's process on the node, if that has started.
 pub(super) async fn watch(runtime: &Runtime, node: &NodeName, worker: Option<Pid>) -> ProbeError {
     let (mut looks, mut first_reductions) = (0, 0);
     loop {

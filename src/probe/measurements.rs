@@ -1,4 +1,10 @@
 //! Collects what `diagnose.rs` judges.
+//!
+//! An inspection takes two samples, and several *readings* between them. A reading fetches a few
+//! cheap figures, the *gauges*, of the node and of selected processes and tables.
+//!
+//! A *look* is a snapshot of what processes are doing. `Reading::look` has the processes that are
+//! at work, and `Measurements::looks` has which processes wait for which.
 
 use std::time::Duration;
 
@@ -14,46 +20,55 @@ use super::work::Sighting;
 use super::{Probe, ProbeError, request};
 use crate::term::{Atom, Term};
 
-/// How often the gauges are read during an interval.
+/// The number of readings that the probe takes during one interval.
 const READINGS: u32 = 8;
 
-/// How often they are read at least, if a distant or slow node needs the interval for fewer.
+/// The minimum number of readings per interval. The probe takes this many even if a distant or slow
+/// node needs longer than the interval for them.
 const FEWEST_READINGS: u32 = 5;
 
-/// A look reads the status of each process. For each so many processes, fewer readings have one.
+/// Limits how often the probe takes a snapshot of the working processes, which reads the status of
+/// every process. On a node with n times this many processes, only every nth reading takes one.
 const PROCESSES_FOR_A_LOOK: u64 = 20_000;
 
-/// At least one in so many readings has a look.
+/// The upper limit of `look_step`. Even on a very large node, one in this many readings takes a
+/// snapshot of the working processes.
 const RAREST_LOOK: u64 = 4;
 
-/// How long the reductions of the whole node are counted. That spans many time slices.
+/// How long `total_rate` counts the reductions of the whole node. It is long enough to span many
+/// time slices.
 const COUNTING: Duration = Duration::from_millis(500);
 
-/// The probe itself makes up to this many reductions a second meanwhile.
+/// The maximum reductions per second that the probe itself causes while `total_rate` counts. They
+/// are subtracted from the total.
 const OWN_REDUCTIONS: f64 = 100_000.0;
 
-/// All that a node has said during one inspection.
+/// All data that the probe has collected from a node during one inspection.
 #[derive(Debug, Default)]
 pub(super) struct Measurements {
     pub(super) before: Sample,
     pub(super) after: Sample,
-    /// The processes, the tables and the callers of the readings, in their order.
+    /// The processes that each reading measures, in the order of `Reading::processes`. `tables` and
+    /// `callers` likewise give the order of the fields of `Reading` with those names.
     pub(super) pids: Vec<Term>,
     pub(super) tables: Vec<Term>,
     pub(super) callers: Vec<Term>,
     pub(super) readings: Vec<Reading>,
-    /// One in so many readings has a look at the processes that work. It is 0 for none.
+    /// One in this many readings includes a snapshot of the working processes. If it is 0, none
+    /// does.
     pub(super) look_step: u64,
     /// The longest time that the node took for a reading.
     pub(super) slowest: Duration,
-    /// The waits at the start, at the end, and right after the end.
+    /// Three snapshots of which processes wait for which: at the start of the interval, at its end,
+    /// and right after the end.
     pub(super) looks: [Activities; 3],
     pub(super) restarts: Restarts,
     pub(super) spikes: Vec<Problem>,
-    /// The NIF or driver that has allocated most, and the least bytes of that. It is asked for only
-    /// if much memory is unexplained.
+    /// The NIF or driver that has allocated the most memory, and a lower bound of its bytes. The
+    /// probe requests it only if much memory is unexplained.
     pub(super) largest_origin: Option<(Atom, u64)>,
-    /// The reductions a second of the whole node. They are counted only before a kind is blamed.
+    /// The reductions per second of the whole node. The probe measures them only if it is about to
+    /// name a process or a kind of process as busy.
     pub(super) total_rate: Option<f64>,
 }
 
@@ -62,13 +77,14 @@ pub(super) struct Measurements {
 pub(super) struct Reading {
     pub(super) vitals: Vitals,
     pub(super) processes: Vec<Option<Gauges>>,
-    /// Objects, and bytes.
+    /// The number of objects and the size in bytes of each table.
     pub(super) tables: Vec<Option<(u64, u64)>>,
     /// The reductions of each caller, or `None` if it does not wait.
     pub(super) callers: Vec<Option<u64>>,
-    /// The pools of schedulers in which new work has waited for 100 ms.
+    /// The types of scheduler (`normal`, `dirty_cpu`, `dirty_io`) for which new work had to wait
+    /// 100 ms or more.
     pub(super) delayed: Vec<Atom>,
-    /// The processes at work, if they were asked for.
+    /// A snapshot of the processes that are at work, if this reading requested one.
     pub(super) look: Option<Vec<Sighting>>,
 }
 
@@ -76,9 +92,9 @@ pub(super) struct Reading {
 pub(super) struct Gauges {
     pub(super) messages: u64,
     pub(super) reductions: u64,
-    /// In bytes.
+    /// The bytes of the binaries that the process refers to.
     pub(super) binaries: u64,
-    /// Whether it runs or waits for a scheduler.
+    /// Whether the process is running or waiting for a scheduler.
     pub(super) is_ready: bool,
 }
 
@@ -91,9 +107,10 @@ pub(super) struct Restarts {
     pub(super) unreadable: Vec<Identity>,
     /// Supervisors that have not answered.
     pub(super) stuck: Vec<Activity>,
-    /// It comes with the same answer, to save a round trip.
+    /// The names of what runs on the node. They are unrelated to restarts, but come in the same
+    /// answer to save a round trip.
     pub(super) inventory: Names,
-    /// What was left out since the last sample.
+    /// What the scripts have skipped since the last sample.
     pub(super) skipped: Vec<Skipped>,
 }
 
@@ -103,9 +120,10 @@ pub(super) struct CrashLoop {
     pub(super) restarts: u64,
     pub(super) seconds: u64,
     pub(super) children: Vec<Term>,
-    /// Empty if no exit was seen, or its reason is large.
+    /// The exit reasons of the child, of which only the first is reported. The list is empty if no
+    /// exit was seen, or if the reason is too large.
     pub(super) reason: Vec<Term>,
-    /// The server of the call whose timeout was the reason.
+    /// The server that the child called, if the child exited because that call timed out.
     pub(super) callee: Option<Term>,
     /// The kinds of the supervisor and of its restarted children.
     #[serde(default)]
@@ -144,7 +162,8 @@ impl Probe {
         let first = self.ask(request("waits", Term::list(suspects(&before))));
         let first: Activities = first.await?;
         seen.readings.push(self.ask(seen.gauges()).await?);
-        // A table that leaks need not be among the greatest yet.
+        // Wait briefly, and then also watch the tables that have grown since the sample. A leaking
+        // table may not be among the largest yet.
         self.pause(interval / READINGS).await?;
         let growing: Vec<Term> = self.ask(Term::atom("growing_tables")).await?;
         seen.tables.extend(growing);
@@ -172,11 +191,12 @@ impl Probe {
         })
     }
 
-    /// Returns the reductions a second of the whole node. This resets the node's count of
+    /// Measures the reductions per second of the whole node. This resets the node's count of
     /// reductions "since the last call", which other tools may read.
     ///
-    /// The count comes after the samples. If the busiest processes of `sample` work more now than
-    /// they did during its `interval`, in seconds, the total is reduced in that proportion.
+    /// The measurement takes place after the samples, so the load may have risen since. If the busy
+    /// processes of `sample` work faster than they did during its `interval` (in seconds), the
+    /// result is scaled down by the same ratio.
     pub(super) async fn total_rate(
         &mut self,
         sample: &Sample,
@@ -200,7 +220,7 @@ impl Probe {
         Ok(total.max(0.0) * f64::min(usual / now, 1.0))
     }
 
-    /// Adds the readings of another interval.
+    /// Takes readings for one more `interval`, and appends them to `seen`.
     pub(super) async fn prolong(
         &mut self,
         seen: &mut Measurements,
@@ -212,7 +232,9 @@ impl Probe {
             self.pause(due.saturating_sub(begin.elapsed())).await?;
             let asked = Instant::now();
             let reading: Reading = self.ask(seen.gauges()).await?;
-            // A look at a large node takes long by itself.
+            // `slowest` is used to detect a frozen node. Leave out the readings that take a
+            // snapshot of the processes of a large node, because those are slow even if the node is
+            // healthy.
             if reading.look.is_none() || seen.look_step == 1 {
                 seen.slowest = seen.slowest.max(asked.elapsed());
             }

@@ -156,7 +156,7 @@ pub struct Probe {
     number: i64,
     last: Option<Sample>,
     spikes: Spikes,
-    /// Where spikes go while [`Probe::watch`] runs.
+    /// The channel to which spikes are sent while [`Probe::watch`] runs.
     updates: Option<WeakSender<Update>>,
     progress: Sender<Progress>,
 }
@@ -211,7 +211,8 @@ impl Probe {
             self.last = Some(self.sample(false).await?);
         }
         tokio::time::sleep(interval).await;
-        // If this future is dropped, the node's previous sample is no longer ours.
+        // Take `last` out before sampling. If this future is dropped, the node may already count
+        // from a newer sample that we never received, so the next call must start afresh.
         let before = self.last.take();
         let now = self.sample(false).await?;
         let load = Load::between(self.node.as_str(), before.as_ref().unwrap_or(&now), &now);
@@ -219,7 +220,8 @@ impl Probe {
         Ok(load)
     }
 
-    /// Takes a sample. `then_spikes` says whether the node reports spikes until the next one.
+    /// Takes a sample. If `then_spikes` is true, the node reports spikes from then until the next
+    /// sample.
     async fn sample(&mut self, then_spikes: bool) -> Result<Sample, ProbeError> {
         self.last = None;
         let spikes = if then_spikes {
@@ -234,7 +236,8 @@ impl Probe {
 
     /// Waits for `time`, and passes on the spikes that arrive meanwhile.
     async fn pause(&mut self, time: Duration) -> Result<(), ProbeError> {
-        // No request has the number 0.
+        // Wait for the answer to request 0, which does not exist. `answer` then only handles the
+        // spikes that arrive, until the timeout.
         match tokio::time::timeout(time, self.answer(0)).await {
             Ok(Err(error)) => Err(error),
             _ => Ok(()),
@@ -243,7 +246,8 @@ impl Probe {
 
     /// Sends a request that `script/serve.erl` knows, and reads the answer.
     async fn ask<T: DeserializeOwned>(&mut self, request: Term) -> Result<T, ProbeError> {
-        // Each attempt would leave the node more work that it cannot do.
+        // If the node was stalled, send the request only after checking that it has recovered. Each
+        // further request would give the node more work that it cannot do.
         if self.stall.is_some() {
             self.stall = stall::check(&self.runtime, &self.node).await;
         }
@@ -293,7 +297,8 @@ impl Probe {
                     self.note_totals(error::read(totals)?);
                 }
                 Some([Term::Atom(_), spike]) => self.pass_on(spike),
-                // Other numbers belong to futures that were dropped.
+                // Ignore an answer with another number. It belongs to an earlier request whose
+                // future was dropped.
                 _ => {}
             }
         }
@@ -306,7 +311,8 @@ impl Probe {
         match self.updates.as_ref().and_then(WeakSender::upgrade) {
             Some(updates) => {
                 let spike = diagnose::finding(self.node.as_str(), spike);
-                // The node's answers must be read even if nobody reads the updates.
+                // Drop the spike if the channel is full, instead of waiting. The probe must keep
+                // reading the node's answers even if the receiver does not read the updates.
                 let _ = updates.try_send(Update::Spike(Box::new(spike)));
             }
             None => self.spikes.keep(spike),

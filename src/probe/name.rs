@@ -23,8 +23,8 @@ pub struct ProcessRef {
 }
 
 impl ProcessRef {
-    /// Returns whether both name one process. Its name can change between two looks, and without
-    /// a pid, only the name is known.
+    /// Returns whether both refer to the same process. It compares the pids, because a process can
+    /// change its name during an inspection. If either pid is unknown, it compares the names.
     pub(super) fn is_same(&self, other: &ProcessRef) -> bool {
         if self.pid == UNKNOWN || other.pid == UNKNOWN {
             let is_named = self.name != UNKNOWN || self.pid == other.pid;
@@ -33,7 +33,8 @@ impl ProcessRef {
         self.has_pid(&other.node, &other.pid)
     }
 
-    /// Returns whether it has this pid on this node. Other nodes print their pids the same way.
+    /// Returns whether this is the process `pid` on `node`. The node must match too, because a pid
+    /// such as `<0.85.0>` can exist on every node.
     pub(super) fn has_pid(&self, node: &str, pid: &str) -> bool {
         self.node == node && self.pid == pid
     }
@@ -116,7 +117,7 @@ pub(super) fn is_behaviour((term, _): &Frame) -> bool {
     function(term).is_some_and(|(module, _)| MODULES.contains(&module))
 }
 
-/// Returns whether a frame only starts a process, or lets it hibernate.
+/// Returns whether a stack frame belongs to the code that starts a process or lets it hibernate.
 pub(super) fn is_start((term, _): &Frame) -> bool {
     matches!(
         function(term),
@@ -124,8 +125,9 @@ pub(super) fn is_start((term, _): &Frame) -> bool {
     )
 }
 
-/// Writes a registered name, a `[Label]`, a function, a `{fun_in, Function}` or a
-/// `{labelled, Kind, Names}` as its own language does.
+/// Formats the name of a process or function in Elixir or Erlang syntax, depending on its module.
+/// `term` is a registered name, `[Label]`, `{Module, Function, Arity}`, `{fun_in, Function}` or
+/// `{labelled, Kind, Names}`.
 pub(super) fn name(term: &Term) -> String {
     const ELIXIR: &str = "Elixir.";
     let without_prefix = |name: String| name.strip_prefix(ELIXIR).unwrap_or(&name).to_owned();

@@ -46,7 +46,8 @@ fn names<'a>(nodes: impl Iterator<Item = &'a Atom>) -> Vec<String> {
 
 fn is_visitor(node: &str) -> bool {
     const OTHERS: [&str; 3] = ["maint_", "rabbitmqcli-", "nonode@"];
-    // OTP assigns such a name to `erl -remsh` and `erl_call`: 64 random bits in base 36.
+    // Recognize the random names that OTP assigns to `erl -remsh` and `erl_call`. They are 64
+    // random bits in base 36, so expect 11 to 13 digits and capital letters.
     let name = node.split('@').next().unwrap_or_default();
     let is_digit = |it: u8| it.is_ascii_digit() || it.is_ascii_uppercase();
     let is_assigned = (11..=13).contains(&name.len()) && name.bytes().all(is_digit);

@@ -42,7 +42,8 @@ impl Probe {
         let missing = "errors, calls, supervisors and current rates";
         self.note("the first sample", missing, || {
             let mut inspection = self.unjudged(sample);
-            // What only a second sample can tell has not failed.
+            // Remove the gaps that are marked as failed. Those parts need a second sample, so they
+            // are only missing so far.
             inspection.load.account.gaps.retain(|gap| !gap.has_failed);
             inspection
         });
@@ -56,7 +57,8 @@ impl Probe {
         });
     }
 
-    /// Returns the account of one sample. Its rates are averages since the start of the node.
+    /// Returns an inspection without findings, built from a single sample. Its rates are averages
+    /// since the start of the node.
     fn unjudged(&self, sample: &Sample) -> Inspection {
         Inspection {
             findings: Vec::new(),

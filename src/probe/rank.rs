@@ -20,7 +20,9 @@ pub fn rank(mut findings: Vec<Finding>) -> Vec<Finding> {
     findings.sort_by_key(|finding| gravity(&finding.problem));
     let mut causes: Vec<Finding> = Vec::new();
     for finding in findings {
-        // A lesser finding can be the cause of graver ones, as a stuck server is of a mailbox.
+        // If no earlier finding explains this one, check the reverse: move the earlier findings
+        // that it explains below it, and let it take their place. A less serious finding can cause
+        // more serious ones, as a stuck server causes a long mailbox.
         for finding in explain(&mut causes, vec![finding]) {
             let is_effect = |other: &Finding| is_cause(&finding, other);
             let at = causes.iter().position(is_effect).unwrap_or(causes.len());
@@ -147,7 +149,8 @@ pub(super) fn lacked_scheduler(problem: &Problem) -> Option<&str> {
     }
 }
 
-/// Returns the process that the processes of a problem wait for, or have waited for in vain.
+/// Returns the process that the processes of a problem are waiting for, or at which their calls
+/// have timed out.
 fn callee(problem: &Problem) -> Option<&ProcessRef> {
     match problem {
         Problem::Mailbox { waits_for, .. } => waits_for.as_ref(),
@@ -162,8 +165,9 @@ fn is_about_the_same(one: &Finding, other: &Finding) -> bool {
     both.is_some_and(|(one, other)| one.is_same(other))
 }
 
-/// Returns whether the probe has recorded a link from `cause` to `effect`: the same process, a call
-/// between them, the same callers, or the restarted child. That both occur at once is no link.
+/// Returns whether the probe has evidence that `cause` leads to `effect`. Examples are a shared
+/// process, shared callers, a call between them, or errors of the child that a supervisor restarts.
+/// It is not enough that both occur at the same time.
 fn is_cause(cause: &Finding, effect: &Finding) -> bool {
     use Problem as P;
     let is_here = cause.node == effect.node;
@@ -175,7 +179,8 @@ fn is_cause(cause: &Finding, effect: &Finding) -> bool {
     };
     let has = |groups: &[Group], name: &str| groups.iter().any(|group| group.name == name);
     let is_waiting = |queue: &Queue| {
-        // The callers of a queue run on the inspected node, which need not be that of its server.
+        // Compare the effect's node with that of the callers, not with `cause.node`. The callers
+        // run on the inspected node, but their server may run on another one.
         let mut callers = queue.callers.iter();
         callers.any(|it| it.example.node == effect.node)
             && match &effect.problem {
@@ -264,7 +269,8 @@ fn likeness(problem: &Problem) -> Option<String> {
     use Problem as P;
     Some(match problem {
         P::Deadlock { .. } | P::Unreadable { .. } => return None,
-        // All servers that wait in a call have the same top frames.
+        // Group these by the innermost frame of application code, or else by the process name. The
+        // top frames are useless, because they are the same for all servers that wait in a call.
         P::Mailbox {
             process,
             application_frame,
@@ -306,7 +312,8 @@ impl Problem {
     /// variant and this string stay the same.
     pub fn topic(&self) -> String {
         match self {
-            // These are alike if their frames are, which change.
+            // Use the process name instead of `likeness`. For these problems, `likeness` returns a
+            // stack frame, which can change while the problem lasts.
             Problem::Mailbox { process, .. } | Problem::Blocked { process, .. } => {
                 process.name.clone()
             }
@@ -342,7 +349,8 @@ fn gravity(problem: &Problem) -> (u8, Reverse<u64>) {
         P::Connection { senders, .. } => (6, senders.len() as u64),
         P::CrashLoop { restarts, .. } => (7, *restarts),
         P::Mailbox { messages, .. } => (8, *messages),
-        // A process of OTP or a library that nobody is known to wait for may be a bystander.
+        // Rank a blocked process lower if it runs no application code and no caller is known to
+        // wait for it. Such a process of OTP or a library may have nothing to do with the trouble.
         P::Blocked {
             application_frame: None,
             is_delaying: false,
@@ -358,9 +366,11 @@ fn gravity(problem: &Problem) -> (u8, Reverse<u64>) {
         P::Memory { processes, .. } => (13, processes.bytes()),
         P::Binaries { bytes, .. } | P::OtherMemory { bytes, .. } => (13, *bytes),
         P::Table { table, .. } => (13, table.bytes()),
-        // The collection of a large heap leaves unused memory for a while, so that heap is first.
+        // Rank unused memory after large processes (13), which may be its cause. Collecting the
+        // garbage of a large heap leaves unused memory for a while.
         P::UnusedMemory { resident, used } => (14, resident.saturating_sub(*used)),
-        // Its words include its size, and say why that matters.
+        // Rank a process with costly garbage collections before large processes (13). Its report
+        // also gives its size, and explains why that size matters.
         P::BusyProcess {
             dirty_schedulers: NOTABLE_COLLECTION..,
             ..

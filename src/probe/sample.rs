@@ -22,7 +22,7 @@ pub(super) struct Sample {
     pub(super) schedulers_after: Option<Times>,
     /// Whether the sampler is the system monitor of the node.
     pub(super) has_monitor: bool,
-    /// Whether the VM has reported spikes to the probe, as of this sample.
+    /// Whether the probe was able to receive the VM's reports of spikes when this sample was taken.
     pub(super) saw_spikes: bool,
     /// The processes that lead by heap, binaries, reductions or messages, and the suspended ones.
     pub(super) processes: Vec<Process>,
@@ -31,7 +31,8 @@ pub(super) struct Sample {
     pub(super) step: u64,
     /// The bytes of the heaps of all processes.
     pub(super) heaps: u64,
-    /// The bytes of the binaries that they refer to. A shared binary counts for each.
+    /// The bytes of the binaries that all processes refer to. A shared binary counts once for each
+    /// process.
     pub(super) binaries_of_heaps: u64,
     /// In bytes.
     pub(super) persistent_terms: u64,
@@ -47,7 +48,8 @@ pub(super) struct Sample {
     pub(super) connecting: Vec<Atom>,
     /// The nodes that the node knows, but is not connected to.
     pub(super) unconnected: Vec<Atom>,
-    /// The share of the running processes in the looks since the previous sample that have exited.
+    /// Of the processes that the probe saw running since the previous sample, the share that has
+    /// exited by this sample.
     pub(super) exited_share: Option<f64>,
     pub(super) system: Part<System>,
     /// Since the previous sample.
@@ -77,9 +79,12 @@ impl Sample {
         Some(in_tables.fold(self.vitals.memory?.binary, u64::saturating_sub))
     }
 
-    /// Returns the bytes that the node counts for its processes, but that none of them has.
+    /// Returns the bytes of `erlang:memory(processes)` that belong to no individual process, such
+    /// as those of timers.
     pub(super) fn outside_processes(&self) -> u64 {
-        // The kinds may be estimates, but include what large processes have outside of their heaps.
+        // Take the larger of two sums. `heaps` covers all processes, but only their heaps. The
+        // totals per kind may be estimates, but include what large processes hold outside of their
+        // heaps.
         let in_kinds = self.kinds.iter().map(|kind| kind.memory);
         let explained = in_kinds.fold(0, u64::saturating_add).max(self.heaps);
         let all = self.vitals.memory.map_or(0, |memory| memory.processes);
@@ -155,7 +160,7 @@ pub(super) struct Vitals {
 #[derive(Debug, Deserialize)]
 pub(super) struct System {
     pub(super) descriptors: (u64, u64),
-    /// In milliseconds.
+    /// The CPU time that the node's operating system process has used, in milliseconds.
     pub(super) cpu_time: Option<u64>,
     pub(super) resident: Option<u64>,
     pub(super) container_memory: Option<(u64, u64)>,
@@ -193,7 +198,7 @@ pub(super) struct Kind {
     pub(super) messages: u64,
     #[serde(default)]
     pub(super) is_platform: bool,
-    /// Up to five processes with most reductions.
+    /// The pids of up to five processes of this kind that have the most reductions.
     #[serde(default)]
     pub(super) busiest: Vec<Term>,
 }
@@ -219,12 +224,14 @@ pub(super) struct Queue {
 }
 
 impl Queue {
-    /// Returns whether the server has the name of a pool. Another server may put off its replies
-    /// until it has news, as for long polling.
+    /// Returns whether the server's name, label or initial call suggests that it is a pool. The
+    /// code server counts as one. Waiting callers alone do not show that a server is a pool,
+    /// because it may defer its replies on purpose, as in long polling.
     pub(super) fn is_named_pool(&self) -> bool {
         let names = self.server.iter().flat_map(|it| &it.name);
         let names = names.chain(&self.initial_call);
-        // A label is a list of one term, which is usually an atom or a tuple that begins with one.
+        // Extract an atom from each name. A label arrives as a list of one term, which is usually
+        // an atom or a tuple that begins with an atom.
         let names = names.map(|it| it.as_list().and_then(<[_]>::first).unwrap_or(it));
         let mut atoms = names.filter_map(|it| {
             let first = it.as_tuple().and_then(|parts| parts.first()?.as_atom());
@@ -245,7 +252,7 @@ pub(super) struct Failure {
     pub(super) report: Option<Term>,
     pub(super) reason: Option<Term>,
     pub(super) function: Option<Term>,
-    /// The server of the call that has timed out.
+    /// The server that was called, if the failure is the timeout of a call.
     pub(super) callee: Option<Term>,
     pub(super) callee_name: Option<Term>,
     pub(super) count: f64,

@@ -18,14 +18,16 @@ struct Event {
     group: sample::Group,
 }
 
-/// Tells spikes from processes that are always large.
+/// Collects spikes, and filters out the events about processes that are large all the time.
 #[derive(Debug, Default)]
 pub(super) struct Spikes {
-    /// The pid, the bytes and the messages of the leading processes in the last two samples.
+    /// For each of the last two samples, the pid, the bytes and the mailbox length of each process
+    /// that the sample lists.
     samples: Vec<Vec<(Term, u64, u64)>>,
-    /// The names of those in the last sample, for a process that exits before it is described.
+    /// The pid and the name of each process that the last sample lists. The name is used if a
+    /// process exits before the probe can describe its spike.
     names: Vec<(Term, Term)>,
-    /// The spikes that nobody has taken yet.
+    /// The spikes that `take` has not returned yet.
     kept: Vec<Problem>,
 }
 
@@ -40,7 +42,9 @@ impl Spikes {
         self.names = names.collect();
     }
 
-    /// Returns the problem for an event, unless its process was half as large in those samples.
+    /// Converts an event from the node into a problem. Returns `None` if the process already had at
+    /// least half of the reported heap size or mailbox length in the last two samples, because then
+    /// it is not a spike.
     pub(super) fn read(&self, term: &Term) -> Option<Problem> {
         let Event {
             event,
@@ -65,13 +69,14 @@ impl Spikes {
         })
     }
 
-    /// Keeps a spike, in place of an earlier one of the same process and type.
+    /// Stores a spike. It replaces an earlier spike of the same process and type.
     pub(super) fn keep(&mut self, spike: Problem) {
         let key = |it: &Problem| match it {
             Problem::Spike { event, process, .. } => Some((*event, process.example.pid.clone())),
             _ => None,
         };
-        // The event after the last garbage collection may come too late to describe the process.
+        // Keep the earlier spike if the new one has no stack. The event for a process's last
+        // garbage collection may arrive after it has exited, when the probe cannot describe it.
         let is_gone = matches!(&spike, Problem::Spike { process, .. } if process.stack.is_empty());
         match self.kept.iter().position(|it| key(it) == key(&spike)) {
             Some(at) if !is_gone => self.kept[at] = spike,

@@ -289,7 +289,8 @@ impl Trace {
                 }
                 Some(Cut::TooManyCalls)
             }
-            // Without all events, a return could be taken for that of another call.
+            // Fail if the node has dropped events. With events missing, a return could be paired
+            // with the wrong call.
             Report::Dropped(_) => return Err(ProbeError::Dropped(self.node.clone())),
             Report::Done(result) => read(&ProbeError::result(&self.node, &result)?)?,
         };

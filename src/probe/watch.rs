@@ -7,11 +7,12 @@ use tokio::sync::mpsc::Sender;
 use super::finding::{Finding, Inspection};
 use super::{Probe, ProbeError};
 
-/// The pause after an inspection, for each process of the node. An inspection costs the node about
-/// 20 µs for each, so this keeps it below 5% of one core.
+/// The pause after an inspection is this long for each process of the node. An inspection costs the
+/// node about 20 µs per process, so the pause keeps the cost below 5% of one core.
 const PAUSE_FOR_A_PROCESS: Duration = Duration::from_micros(500);
 
-/// The shortest pause. A part of the cost does not depend on the number of processes.
+/// The minimum pause after an inspection. Even a small node needs one, because a part of the cost
+/// does not depend on the number of processes.
 const SHORTEST_PAUSE: Duration = Duration::from_secs(1);
 
 /// What [`Probe::watch`] reports.

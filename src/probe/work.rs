@@ -1,4 +1,7 @@
 //! What the application is doing: the processes that are in the middle of work, by function.
+//!
+//! A *look* is one snapshot of the processes that are at work, and a `Sighting` is one process in
+//! it. A process is *lasting* if every look found it in the same function.
 
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -7,7 +10,7 @@ use super::name::name;
 use super::sample;
 use crate::term::{Atom, Term};
 
-/// How many functions an account lists.
+/// The maximum number of entries in `Account::work`.
 const MOST: usize = 20;
 
 /// The processes of one kind that were seen at work in one function.
@@ -28,10 +31,11 @@ pub struct Work {
     pub average: f64,
     /// Whether one process was there at each look, of which there were at least two.
     pub is_lasting: bool,
-    /// One of the processes, with its kind. If they wait and one is lasting, it is that one. The
-    /// count is the greatest of any look.
+    /// The kind of these processes, and one example. If one process was waiting here each time the
+    /// probe checked, it is the example. `count` is the highest number seen at one time.
     pub processes: Group,
-    /// The reductions that the processes had made, as far as they were new. It ranks short tasks.
+    /// The sum of the reductions of those running processes that were spawned after the last
+    /// sample. It is used to rank the functions of short-lived tasks.
     #[serde(skip)]
     pub(super) new_reductions: f64,
 }
@@ -51,7 +55,7 @@ pub enum WorkState {
     Node,
 }
 
-/// One process in one look of `script/work.erl`.
+/// One process in one snapshot of the working processes, as `script/work.erl` sends it.
 #[derive(Debug, Deserialize)]
 pub(super) struct Sighting {
     #[serde(deserialize_with = "enclosing")]
@@ -59,15 +63,16 @@ pub(super) struct Sighting {
     state: WorkState,
     peer: Option<Atom>,
     group: sample::Group,
-    /// The number of processes that it stands for.
+    /// The number of processes that this one represents. The script reports only a subset of them.
     weight: f64,
-    /// Its reductions, if it runs and was spawned after the last sample.
+    /// The reductions of the process if it is running and was spawned after the last sample, or
+    /// else 0.
     #[serde(default)]
     new_reductions: u64,
 }
 
-/// Reads a function. The compiler names a fun or a comprehension in `row/1` like `-row/1-fun-0-`,
-/// and this returns `row/1` for it.
+/// Deserializes `{Module, Function, Arity}`, and replaces a fun or a comprehension with the
+/// function that contains it. For example, the compiler's name `-row/1-fun-0-` becomes `row/1`.
 fn enclosing<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Term, D::Error> {
     let term = Term::deserialize(deserializer)?;
     let outer = || {
@@ -92,7 +97,8 @@ impl Sighting {
     }
 }
 
-/// Sums up the looks. The application's own functions come first, and then the most frequent.
+/// Combines the snapshots into one entry for each function, state and kind of process. The
+/// application's own functions come first, and then the most frequent.
 pub(super) fn sum(looks: &[&[Sighting]]) -> Vec<Work> {
     let all = || looks.iter().copied().flatten();
     let mut distinct: Vec<&Sighting> = Vec::new();
@@ -114,7 +120,8 @@ pub(super) fn sum(looks: &[&[Sighting]]) -> Vec<Work> {
         let same = || all().filter(|it| it.is_like(first));
         let lasting = same().find(stays);
         let waiter = lasting.filter(|_| first.state != WorkState::Running);
-        // The latest is the most likely to live still.
+        // If no process waited here all the time, use the one seen last as the example. It is the
+        // most likely to be still alive.
         let example = waiter.or_else(|| same().last()).unwrap_or(first);
         Work {
             function: name(&first.function),

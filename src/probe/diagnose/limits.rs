@@ -13,20 +13,24 @@ use crate::probe::name::Identity;
 /// A limit is near if steady growth reaches it within this many seconds.
 const SOON: f64 = 600.0;
 
-/// From this share of a table or of the descriptors, one burst can use up the rest.
+/// The share of the process, port, atom or file descriptor limit from which its usage is reported
+/// even without growth. One burst could use up the rest.
 const NEARLY_FULL: f64 = 0.8;
 
-/// Below this share of a limit, a few seconds of growth predict nothing. It is what a node does
-/// whose clients reconnect.
+/// The share of a limit from which fast growth is reported as an observation. Below it, a few
+/// seconds of growth predict nothing: a node also grows like that while its clients reconnect.
 const GROWTH_IS_NOTABLE: f64 = 0.05;
 
-/// From this share of a limit, the growth has probably lasted for a while.
+/// The share of a limit from which fast growth is a finding rather than an observation. At that
+/// level, the growth has probably lasted for a while.
 const GROWTH_IS_ALARMING: f64 = 0.25;
 
-/// Containers are sized to be mostly used, so their memory is nearly full only from this share.
+/// The share of a memory limit from which its usage is reported even without growth. It is higher
+/// than `NEARLY_FULL`, because containers are sized so that most of their memory is used.
 const MEMORY_NEARLY_FULL: f64 = 0.9;
 
-/// A node that fills its caches grows quickly too, so growth of memory counts only from this share.
+/// The share of a memory limit from which fast growth is reported. It is this high because a
+/// healthy node also grows quickly while it fills its caches.
 const MEMORY_GROWTH_IS_ALARMING: f64 = 0.5;
 
 pub(super) fn judge(seen: &Measurements, load: &Load) -> Vec<Judged> {
@@ -91,7 +95,8 @@ fn most_numerous(load: &Load) -> Vec<Group> {
     groups
 }
 
-/// Judges the container and the machine, and returns the one with less room if both are near.
+/// Returns a problem if the container or the machine is about to run out of memory. If both are, it
+/// reports the one with less free memory.
 fn memory(seen: &Measurements, load: &Load) -> Option<Problem> {
     let series = Series::of(&seen.readings, |it| Some(it.vitals.memory?.total));
     let left = |usage| seconds_left(usage, &series).filter(|_| series.grows());

@@ -10,45 +10,54 @@ use crate::probe::name::{ProcessRef, function, process_ref};
 use crate::probe::sample::{self, Sample};
 use crate::term::Term;
 
-/// A holder is large only with this share of the node's memory, so at most five are.
+/// The minimum share of the node's memory that a process, a kind of process or a table must hold to
+/// be reported as large. At most five can have such a share.
 const LARGE_SHARE: f64 = 0.2;
 
-/// Binaries that grow by this many bytes a second take a gigabyte within 20 minutes.
+/// The growth of binaries, in bytes per second, from which a leak is suspected. At this rate they
+/// take a gigabyte within 20 minutes.
 const BINARY_GROWTH: f64 = 1e6;
 
-/// A process may gather fewer bytes of binaries than this between two garbage collections.
+/// The minimum bytes of binaries for which a process is reported. A healthy process may accumulate
+/// smaller amounts between two garbage collections.
 const SIZABLE_BINARIES: u64 = 20_000_000;
 
-/// A mailbox of this length may hold the binaries that no heap refers to.
+/// If any mailbox has this many messages, no table is blamed for the growth of the node's binaries.
+/// The messages may hold those binaries, which then appear in no process's heap.
 const MAILBOX_WITH_BINARIES: u64 = 100;
 
-/// A table with fewer objects and fewer bytes than these may only be warming up.
+/// The number of objects or of bytes that a table must reach before its own growth counts as a
+/// leak. A smaller table may only be warming up.
 const GROWING_TABLE: (u64, u64) = (5000, 2_000_000);
 
-/// A table that gains this many objects or bytes a second takes about a gigabyte a day, or more.
+/// The growth of a table, in objects or in bytes per second, from which a leak is suspected. At
+/// either rate it takes about a gigabyte a day, or more.
 const TABLE_GROWTH: (f64, f64) = (100.0, 1e5);
 
-/// A table is named for the growth of the node's binaries if it explains this share of it. Its
-/// binaries are estimated from ten objects, so it need not explain all.
+/// The share of the growth of the node's binaries that a table must explain to be blamed for it. It
+/// need not explain all, because its binaries are only estimated from ten objects.
 const SHARE_OF_BINARY_GROWTH: f64 = 0.25;
 
-/// An empty node has about 15 MB outside of processes and tables, and a large one several times
-/// that.
+/// The minimum bytes outside of processes and tables that are worth reporting. An empty node has
+/// about 15 MB of such memory, and a large one several times that.
 const MUCH_OTHER_MEMORY: u64 = 100_000_000;
 
-/// The allocators keep fewer free bytes than this on a healthy node.
+/// The minimum bytes of resident but unused memory that are worth reporting. On a healthy node, the
+/// allocators keep fewer free bytes than this.
 const MUCH_UNUSED_MEMORY: u64 = 200_000_000;
 
 pub(super) fn judge(seen: &Measurements, load: &Load) -> Vec<Judged> {
     let processes = || seen.after.processes.iter();
     let sizable = processes().map(|it| it.binaries);
     let sizable = sizable.filter(|it| *it >= SIZABLE_BINARIES);
-    // A shared binary counts for each holder, but together they have no more than the tables leave.
+    // Cap the sum at the node's binaries that no table holds. A shared binary counts once for each
+    // process that refers to it, so the plain sum can be too high.
     let left = seen.after.binaries_outside_tables().unwrap_or(u64::MAX);
     let together = sizable.fold(0, u64::saturating_add).min(left);
     let holders = processes().filter_map(|it| binaries(seen, it, together));
     let holders: Vec<_> = holders.collect();
-    // The memory of a table leaves out its binaries, so they show only in that of the node.
+    // To find a table that leaks binaries, check whether the node's total of binaries grows. The
+    // memory that ETS reports for a table does not include its binaries.
     let all = Series::of(&seen.readings, |it| Some(it.vitals.memory?.binary));
     let leaks =
         all.grows() && all.per_second() >= BINARY_GROWTH && all.values.last() >= Some(&LARGE_BYTES);
@@ -64,7 +73,8 @@ pub(super) fn judge(seen: &Measurements, load: &Load) -> Vec<Judged> {
         .tables
         .iter()
         .any(|it| explains(it) == Some(true));
-    // A table whose binaries cannot be read is a lead only if there is no better one.
+    // Blame the growth on each table that explains it. Suspect a table whose binaries cannot be
+    // read only if no other table explains the growth.
     let share = |it| unexplained.filter(|_| explains(it).unwrap_or(!is_explained));
     let tables = seen.after.tables.iter();
     let tables = tables.filter_map(|it| table(seen, it, share(it)));
@@ -90,7 +100,8 @@ fn heaps(seen: &Measurements, load: &Load, kind: &Kind) -> Option<Problem> {
     let processes = largest.map_or(kind.clone(), |process| Kind {
         group: Group {
             count: 1,
-            // The process may have exited before its kind was described.
+            // Take the name from the list of processes. The group's example may lack it, because
+            // the process may have exited before the probe described its kind.
             example: ProcessRef {
                 name: process.name.clone(),
                 ..example.clone()
@@ -103,21 +114,24 @@ fn heaps(seen: &Measurements, load: &Load, kind: &Kind) -> Option<Problem> {
         messages: process.message_queue_len,
         is_platform: kind.is_platform,
     });
-    // `binaries` judges those of one process, over all readings.
+    // For a single process, leave its binaries out of the size check. The function `binaries`
+    // checks them separately, using all readings.
     let bytes = largest.map_or(kind.bytes(), |process| process.memory);
     let total = load.memory.map_or(bytes, |memory| memory.total).max(1);
     let share = (processes.bytes() as f64 / total as f64).min(1.0);
     is_large(seen, bytes).then_some(Problem::Memory { processes, share })
 }
 
-/// `together` is the sum of the binaries of all processes that hold a sizable amount.
+/// Returns a problem if `process` holds a large or growing amount of binaries. `together` is the
+/// sum of the binaries of all processes that hold at least `SIZABLE_BINARIES`.
 fn binaries(seen: &Measurements, process: &sample::Process, together: u64) -> Option<Problem> {
     let id = Term::Pid(process.pid.clone());
     let series = seen.gauge(&id, |it| it.binaries);
     let all = seen.after.vitals.memory.map_or(u64::MAX, |it| it.binary);
     let bytes = process.binaries.min(all);
     let grows = bytes >= SIZABLE_BINARIES && series.grows() && series.per_second() >= BINARY_GROWTH;
-    // A process that works on a large binary for a moment holds it in only some readings.
+    // Use the lowest amount of all readings, so that a process is not reported if it holds a large
+    // binary only for a moment.
     let kept = bytes.min(series.least());
     (kept >= SIZABLE_BINARIES && is_large(seen, kept.max(together)) || grows).then(|| {
         Problem::Binaries {
@@ -128,10 +142,11 @@ fn binaries(seen: &Measurements, process: &sample::Process, together: u64) -> Op
     })
 }
 
-/// Returns the series of the objects and of the bytes of a table.
+/// Returns two series for a table: its number of objects, and its size in bytes.
 fn table_series(seen: &Measurements, table: &sample::Table) -> [Series; 2] {
     let at = seen.tables.iter().position(|id| *id == table.id);
-    // The first reading lacks the tables that were found by their growth.
+    // Skip the first reading. Tables that the probe selected because they grow were added only
+    // after it.
     let readings = seen.readings.get(1..).unwrap_or_default();
     let pair = |reading: &Reading| *reading.tables.get(at?)?;
     [
@@ -140,7 +155,8 @@ fn table_series(seen: &Measurements, table: &sample::Table) -> [Series; 2] {
     ]
 }
 
-/// `binaries` is the growth of the node's binaries, if this table may be the cause.
+/// Returns a problem if the table is large or growing. `binaries` is the growth of the node's
+/// binaries in bytes per second, or `None` unless this table may be its cause.
 fn table(seen: &Measurements, read: &sample::Table, binaries: Option<f64>) -> Option<Problem> {
     let table = Table::of(read);
     let [objects, bytes] = table_series(seen, read);
@@ -148,7 +164,8 @@ fn table(seen: &Measurements, read: &sample::Table, binaries: Option<f64>) -> Op
     let binaries = binaries.filter(|_| objects.grows());
     let is_sizable = table.objects >= GROWING_TABLE.0 || table.bytes() >= GROWING_TABLE.1;
     let leaks = is_sizable && (grows(&objects, TABLE_GROWTH.0) || grows(&bytes, TABLE_GROWTH.1));
-    // Ra, which RabbitMQ and ExESDB use, fills these tables until it writes a segment.
+    // Do not report the growth of Ra's log tables. Ra, the Raft library of RabbitMQ and ExESDB,
+    // fills them on purpose until it writes a segment to disk.
     let is_log = function(&read.owner_call).is_some_and(|(it, _)| it.starts_with("ra_log_"));
     let is_growing = (leaks || binaries.is_some()) && !is_log;
     (is_growing || is_large(seen, table.bytes())).then(|| Problem::Table {
@@ -160,14 +177,17 @@ fn table(seen: &Measurements, read: &sample::Table, binaries: Option<f64>) -> Op
     })
 }
 
-/// Returns whether so many bytes are too many to leave unexplained.
+/// Returns whether `bytes` of unexplained memory are worth reporting: at least a third of the
+/// node's memory, and at least `MUCH_OTHER_MEMORY`.
 pub(super) fn is_much(bytes: u64, memory: sample::Memory) -> bool {
     bytes >= (memory.total / 3).max(MUCH_OTHER_MEMORY)
 }
 
 fn other(seen: &Measurements, load: &Load) -> Option<Problem> {
     let memory = load.memory?;
-    // The totals are read before the processes, so one sample misses a holder that exits meanwhile.
+    // Count only memory that is unexplained in both samples. A sample reads the node's totals
+    // before its processes, so the memory of a process that exits in between seems to have no
+    // owner.
     let in_both = |part: fn(&Sample) -> u64| part(&seen.before).min(part(&seen.after));
     let binaries = in_both(Sample::binaries_without_holder);
     let processes = in_both(Sample::outside_processes);

@@ -1,4 +1,8 @@
 //! Judges who waits for whom. It has three looks: at the start, at the end, and right after.
+//!
+//! A *look* is a snapshot of which processes wait for which. A pool *lends* a resource, such as a
+//! connection, to a *holder*. A *lease* identifies one holder of such a resource, or one use of a
+//! lock. A *victim* is a process that a slow server delays.
 
 use super::work::{FREQUENT_CRASHES, FREQUENT_EVENTS, is_congested, lacked_scheduler, waiting};
 use super::{Judged, REDUCTIONS_OF_A_READING};
@@ -14,40 +18,50 @@ use crate::term::Term;
 /// A call that has waited for this many seconds is slow, whatever it is for.
 const LONG: f64 = 0.7;
 
-/// Fewer callers than this meet at a healthy server by chance, or stand by for a lock.
+/// The number of waiting callers from which a queue counts as long. Fewer callers can meet at a
+/// healthy server by chance, or wait for a lock as standbys.
 const LONG_QUEUE: u64 = 5;
 
-/// A queue that has formed within one interval is worth a mention from this length.
+/// The minimum length at which a queue that formed during the inspection is reported as an
+/// observation.
 const NEW_QUEUE: u64 = 10;
 
-/// A timer or a monitor may leave this many messages at a slow server, without a victim.
+/// The number of messages in a slow server's mailbox that are not taken as a sign of delayed
+/// senders. Timers and monitors may leave that many.
 const STRAY_MESSAGES: u64 = 2;
 
-/// A stuck server with this many unread messages has victims, even if nobody waits for it now.
+/// A stuck server with this many unread messages is a finding, even if no caller is waiting for it
+/// at the moment.
 const UNREAD_MESSAGES: u64 = 20;
 
-/// The reductions that our own questions cost a waiting process in one inspection, at most.
+/// The maximum number of reductions that the probe's own queries cost a waiting process in one
+/// inspection.
 const REDUCTIONS_OF_AN_INSPECTION: u64 = 70;
 
-/// A mailbox that never shrinks is a problem from this length.
+/// The length from which a mailbox that grows and never shrinks is a finding.
 const RISING_MAILBOX: u64 = 100;
 
-/// Flow control allows some hundred messages, but not this many.
+/// The length from which a mailbox is reported even if it shrinks at times. Senders with flow
+/// control may queue a few hundred messages, but not this many.
 const LONG_MAILBOX: u64 = 1000;
 
-/// A mailbox of this length is a problem even if it shrinks, unless it is empty within `DRAINING`.
+/// A mailbox that stays at or above this length is a finding even if it shrinks, unless it will be
+/// empty within `DRAINING` seconds.
 const HUGE_MAILBOX: u64 = 10_000;
 
-/// The seconds in which a burst should be worked off.
+/// The time, in seconds, within which a process should work off a burst of messages.
 const DRAINING: f64 = 300.0;
 
-/// A pool is slowed from outside if this share of its holders waits for a socket, a port or a node.
+/// If this share of the processes that hold a pool's resources wait for a socket, a port or another
+/// node, the queue at the pool is not blamed on busy schedulers.
 const MOST_HOLDERS: f64 = 0.5;
 
-/// A pool was exhausted all the time if this share of its holders was waiting so, on average.
+/// A pool counts as exhausted during the whole inspection if, on average, this share of the
+/// processes that hold its resources waited for a socket, a port or another node.
 const NEARLY_ALL_HOLDERS: f64 = 0.8;
 
-/// A connection with this many bytes in its buffer is behind. A healthy one has next to none.
+/// The number of bytes from which the send buffer of a connection to a peer counts as full. The
+/// buffer of a healthy connection is almost empty.
 const FULL_BUFFER: u64 = 100_000;
 
 pub(super) fn judge(seen: &Measurements, load: &Load) -> Vec<Judged> {
@@ -57,7 +71,8 @@ pub(super) fn judge(seen: &Measurements, load: &Load) -> Vec<Judged> {
     let mut judged: Vec<Judged> = findings.map(|it| (it, true)).collect();
     judged.extend(chains(seen, load));
     let (queues, processes) = (seen.after.queues.iter(), seen.after.processes.iter());
-    // The queue of a pool that sheds load is empty now and then.
+    // Also judge the queues that only the first sample has. The queue of an overloaded pool that
+    // drops requests is empty now and then.
     let is_gone = |it: &&sample::Queue| same_queue(&seen.after, it).is_none();
     let queues = queues.chain(seen.before.queues.iter().filter(is_gone));
     judged.extend(queues.filter_map(|it| queue(seen, load, it)));
@@ -71,14 +86,15 @@ pub(super) fn judge(seen: &Measurements, load: &Load) -> Vec<Judged> {
     judged
 }
 
-/// Returns the process that `caller` has waited for since the look `earlier`.
+/// Returns the process that `caller` has waited for since the snapshot `earlier`.
 fn callee<'a>(
     now: &'a Activities,
     earlier: &Activities,
     caller: &Activity,
 ) -> Option<&'a Activity> {
     let (callee, before) = (now.callee(caller)?, earlier.get(&caller.id)?);
-    // Each call to a silent node fails after some seconds, and the next one waits like it.
+    // Treat repeated calls to a process on an unresponsive node as one long wait. Each of them
+    // fails after some seconds, and the next one waits in the same way.
     let is_still_silent = callee.is_silent()
         && (earlier.callee(before)).is_some_and(|it| it.is_silent() && it.id == callee.id);
     (is_still_silent || caller.is_in_call_since(before)).then_some(callee)
@@ -101,12 +117,14 @@ fn follow<'a>(
     (chain, None)
 }
 
-/// One look reads the processes one after the other, so a cycle must be the same in two.
+/// Returns the cycles of processes that wait for each other. A cycle must be the same in two
+/// snapshots, because a snapshot reads the processes one after the other.
 fn deadlocks([_, second, third]: &[Activities; 3]) -> Vec<Problem> {
     let cycle = |first: &Activity| {
         let (chain, back_to) = follow(third, second, first);
         let cycle: Vec<_> = chain.iter().copied().map(Activity::to_ref).collect();
-        // Each member finds the cycle, so only the least reports it.
+        // Every process in the cycle finds the same cycle. Report it only for the process that
+        // sorts first, so that it appears once.
         let is_reporter = back_to == Some(0) && cycle.iter().min() == cycle.first();
         is_reporter.then(|| Problem::Deadlock {
             cycle,
@@ -118,16 +136,19 @@ fn deadlocks([_, second, third]: &[Activities; 3]) -> Vec<Problem> {
     third.0.iter().filter_map(cycle).collect()
 }
 
-/// Returns whether an application that is starting waits for `member`. A kill could fail that
-/// start, which halts the node.
+/// Returns whether a process of an application that is still starting waits for `member`. Killing
+/// `member` could then make that start fail, which halts the node.
 fn blocks_boot(look: &Activities, member: &Activity) -> bool {
     let booting = look.0.iter().filter(|activity| activity.is_booting);
     let mut awaited = booting.flat_map(|activity| follow(look, look, activity).0);
     awaited.any(|activity| activity.id == member.id)
 }
 
-/// Chooses a worker of `cycle`, preferably one that is still starting. Beside a supervisor, it must
-/// be its child, because another server may be that supervisor's front, as in Horde.
+/// Chooses the process to kill in order to break the deadlock `cycle`. It is never a supervisor,
+/// and preferably a process that is still starting.
+///
+/// If the cycle contains supervisors, only their children qualify. Any other server may be the
+/// front end of such a supervisor, as in the library Horde.
 fn to_kill<'a>(cycle: &[&'a Activity]) -> Option<&'a Activity> {
     let (mut workers, supervisors): (Vec<&Activity>, Vec<_>) =
         cycle.iter().partition(|member| member.is_worker);
@@ -160,7 +181,8 @@ fn waited(seen: &Measurements, queue: &sample::Queue) -> f64 {
     let time = |caller: &Term| {
         let at = seen.callers.iter().position(|it| it == caller)?;
         let reductions = |reading: &Reading| *reading.callers.get(at)?;
-        // Our own questions cost a caller fewer reductions than a new call does.
+        // Assume that a caller is still in the same call if its reductions rose by no more than the
+        // probe's own queries cost it. A new call would cost more.
         let is_same = |pair: &&[Reading]| match [&pair[0], &pair[1]].map(reductions) {
             [Some(earlier), Some(later)] => {
                 later.saturating_sub(earlier) <= REDUCTIONS_OF_A_READING
@@ -253,7 +275,8 @@ fn chains(seen: &Measurements, load: &Load) -> Vec<Judged> {
     };
     let chain = |caller: &Activity| {
         let (mut chain, back_to) = follow(second, first, caller);
-        // An idle server is not slow. It has put off its reply, or the request was lost.
+        // Do not blame an idle server at the end of the chain, because it is not slow. It has
+        // deferred its reply, or the request was lost.
         chain.pop_if(|end| end.is_idle());
         let (end, callers) = chain.split_last()?;
         let is_in_deadlock = back_to.is_some()
@@ -280,7 +303,8 @@ fn queue(seen: &Measurements, load: &Load, last: &sample::Queue) -> Option<Judge
     let mut waited_seconds = earlier.map_or(0.0, |it| waited(seen, it));
     let is_slow = waited_seconds >= LONG;
     let is_finding = match (&last.server, earlier.zip(same_queue(&seen.after, last))) {
-        // `chains` reports this server, with its queue.
+        // Skip a server that is slow or stuck while it has work to do. The function `chains`
+        // already reports it, together with its queue.
         (Some(server), _)
             if (is_slow || seen.is_stuck(&server.id)) && is_occupied(seen, &server.id) =>
         {
@@ -294,7 +318,8 @@ fn queue(seen: &Measurements, load: &Load, last: &sample::Queue) -> Option<Judge
             if is_held {
                 waited_seconds = load.interval_seconds;
             }
-            // The standby processes of a leader wait for its lock on purpose.
+            // Require more waiters at a `global` lock whose queue does not grow. They may be
+            // standby processes, which wait for their leader's lock on purpose.
             let is_standby = queue.lock.as_deref() == Some("global") && now.count <= earlier.count;
             (is_held || is_slow).then_some(now.count >= if is_standby { LONG_QUEUE } else { 2 })
         }
@@ -321,7 +346,8 @@ fn queue(seen: &Measurements, load: &Load, last: &sample::Queue) -> Option<Judge
     Some((problem, is_finding))
 }
 
-/// Returns the average share of a pool's holders that waited for a socket, a port or another node.
+/// Returns the average share of the processes that hold a pool's resources which waited for a
+/// socket, a port or another node.
 fn waiting_holders(load: &Load, queue: &sample::Queue) -> f64 {
     let is_holder = |kind: &str| queue.holders.iter().any(|it| name(&it.name) == kind);
     let work = waiting(load).filter(|it| is_holder(&it.processes.name));
@@ -337,10 +363,12 @@ fn server_queue(
 ) -> Option<bool> {
     let is_caller = |kind: &str| now.callers.iter().any(|it| name(&it.name) == kind);
     let callers_hold = now.holders.iter().any(|it| is_caller(&name(&it.name)));
-    // Idle workers wait for a job, as requests do for a lease. But their number is fixed.
+    // Do not mistake a job queue for an exhausted pool. Its idle workers wait for a job just as
+    // requests wait for a pool's resource, but the total of waiting and busy workers is constant.
     let users = |queue: &sample::Queue| queue.count.saturating_add(queue.leases.len() as u64);
     let are_workers = callers_hold && users(now) == users(earlier);
-    // A queue of jobs may monitor its producer, so one monitor alone does not make a pool.
+    // If the server seems to have only one borrower, require further evidence that it is a pool.
+    // Borrowers are recognized by monitors, and a job queue may monitor its producer as well.
     let has_borrowers = now.leases.len() > 1
         || callers_hold
         || !now.leases.is_empty() && (now.is_heir || now.count > earlier.count);
@@ -355,7 +383,8 @@ fn server_queue(
     let fails = errors.filter(|it| queue.may_cause(it)).any(|errors| {
         let is_related =
             is_slow || is_long || is_exhausted || errors.reason.as_deref() == Some("timeout");
-        // A request that a pool refuses may log that instead of crashing.
+        // At an exhausted pool, count logged errors as well as crashes. A request that the pool
+        // refuses may log an error instead of crashing.
         errors.crashes_per_second >= FREQUENT_CRASHES && is_related
             || errors.events_per_second >= FREQUENT_EVENTS && is_exhausted
     });
@@ -363,8 +392,12 @@ fn server_queue(
     (is_finding || is_long || is_exhausted).then_some(is_finding)
 }
 
-/// Judges a queue that only one sample has. It is a burst, unless as many callers have failed, or
-/// callers crash while the pool is exhausted all the time.
+/// Judges a queue that appears in only one of the two samples. Returns `None` unless it is a long
+/// queue at a pool whose resources are in use.
+///
+/// Returns `Some(true)`, a finding, if there were at least as many related errors as waiting
+/// callers, or if callers crash often while nearly all holders of the resources wait. Otherwise the
+/// queue was a short burst, and the result is `Some(false)`, an observation.
 fn passing_queue(load: &Load, queue: &sample::Queue) -> Option<bool> {
     let is_exhausted = waiting_holders(load, queue) >= NEARLY_ALL_HOLDERS;
     let (errors, described) = (load.account.errors.iter(), Queue::of(queue));
@@ -430,7 +463,8 @@ fn connection(seen: &Measurements, load: &Load, peer: &Peer) -> Option<Judged> {
     let is_its = |process: &&sample::Process| {
         let mut peers = seen.after.peers.iter();
         let its = peers.find(|it| it.controller == process.waited_for);
-        // The system monitor does not report a suspension that began before the probe.
+        // If it is unknown which connection suspended the process, count it for this peer. The
+        // system monitor does not report a suspension that began before the probe started.
         process.status.as_str() == "suspended" && its.is_none_or(|it| it.node.as_str() == peer.node)
     };
     let senders = seen.after.processes.iter().filter(is_its);

@@ -15,54 +15,66 @@ use crate::probe::rank::NOTABLE_COLLECTION;
 use crate::probe::work::{Work, WorkState};
 use crate::term::Term;
 
-/// Schedulers are overloaded if new work is delayed in more than this share of the readings. A
-/// burst or a pause of the host delays fewer.
+/// Schedulers are overloaded if new work had to wait for them in more than this share of the
+/// readings. A burst or a pause of the host affects fewer readings.
 const MOSTLY_DELAYED: f64 = 0.75;
 
-/// From this average utilization, processes begin to queue for the schedulers.
+/// The average utilization from which the schedulers count as full. At this level, processes begin
+/// to queue for them.
 const FULL: f64 = 0.8;
 
-/// A process that never waits keeps at least this much of a scheduler busy, even on a shared host.
+/// The share of one scheduler from which work is reported as busy. A process that never waits uses
+/// at least this much, even on a shared host.
 const SPINNING: f64 = 0.7;
 
-/// A kind is named as busy only if it does this share of the node's work.
+/// The minimum share of the node's work that a kind of process must do to be named as busy.
 const BUSY_SHARE: f64 = 0.2;
 
-/// A kind with fewer reductions a second cannot fill a scheduler, except in native code.
+/// The minimum reductions per second for which a kind of process is named as busy. With fewer, it
+/// cannot fill a scheduler, except in native code.
 const BUSY_REDUCTIONS: u64 = 10_000;
 
-/// One process does most of the work from this share.
+/// The minimum share of the node's work that a single process must do to be reported as busy.
 const MOST_OF_THE_WORK: f64 = 0.6;
 
-/// Less work than this, in schedulers, delays nobody.
+/// The minimum load, as a number of busy schedulers, at which a process is reported for computing a
+/// lot. A lower load delays no other process.
 const LITTLE_WORK: f64 = 0.1;
 
-/// The probe itself can take a tenth of a scheduler, so a process must also make this many
-/// reductions a second.
+/// The minimum reductions per second at which a process is reported for computing a lot.
+/// `LITTLE_WORK` alone is not enough, because the probe itself can take a tenth of a scheduler.
 const MANY_REDUCTIONS: u64 = 1_000_000;
 
-/// The VM collects the garbage of a process of this many bytes on a dirty CPU scheduler.
+/// The size of a process, in bytes, from which the VM collects its garbage on a dirty CPU
+/// scheduler.
 const DIRTY_COLLECTION: u64 = 1 << 20;
 
-/// A process works steadily if it does so in each quarter of an inspection, or this many times.
+/// The number of separate bursts of work from which a process counts as working steadily. It also
+/// counts if it works in each quarter of the inspection.
 const STEADY: usize = 3;
 
-/// A process that has more of one scheduler than this is slow by its own work.
+/// A process that uses at least this share of one scheduler counts as slow because of its own work,
+/// and not because other processes take its CPU time.
 const STARVED_SHARE: f64 = 0.25;
 
-/// With this many processes in the queue of each scheduler, each message waits for all of them.
+/// The number of queued processes per scheduler from which the run queues count as long. The
+/// receiver of each message must then wait for all of them before it runs.
 const LONG_RUN_QUEUE: u64 = 20;
 
-/// A container that is throttled in this share of the periods delays most requests.
+/// The share of scheduling periods with CPU throttling from which a container is reported. At this
+/// level, throttling delays most requests.
 const OFTEN_THROTTLED: f64 = 0.25;
 
-/// Fewer crashes in one inspection may be single bad requests.
+/// The minimum number of crashes in one inspection for a finding. Fewer crashes may come from
+/// isolated bad requests.
 const MANY_CRASHES: f64 = 3.0;
 
-/// Fewer crashes a second are the background noise of a public server.
+/// The minimum number of crashes per second for a finding. A lower rate is normal for a public
+/// server.
 pub(super) const FREQUENT_CRASHES: f64 = 0.5;
 
-/// Many healthy applications log fewer errors a second than this.
+/// The minimum number of logged errors per second that is worth reporting. Many healthy
+/// applications log errors at a lower rate.
 pub(super) const FREQUENT_EVENTS: f64 = 1.0;
 
 pub(super) fn judge(seen: &Measurements, load: &Load) -> Vec<Judged> {
@@ -102,8 +114,9 @@ fn is_full(load: &Load) -> bool {
     !all.is_empty() && all.iter().sum::<f64>() >= FULL * all.len() as f64
 }
 
-/// Returns whether the normal schedulers are full, and usually have long queues. A server is then
-/// slow even if it mostly waits, because each process that it needs must wait for its turn.
+/// Returns whether the normal schedulers are full, and their run queues were long in most readings.
+/// Even a server that mostly waits is then slow, because each process that it depends on must first
+/// wait for a scheduler.
 pub(super) fn is_congested(seen: &Measurements, load: &Load) -> bool {
     let count = load.schedulers.len();
     let is_long = |reading: &&Reading| {
@@ -113,13 +126,15 @@ pub(super) fn is_congested(seen: &Measurements, load: &Load) -> bool {
     is_full(load) && 2 * seen.readings.iter().filter(is_long).count() > seen.readings.len()
 }
 
-/// Returns the work that waits for a socket, a port or another node.
+/// Returns the entries of the account's `work` whose processes wait for a socket, a port or another
+/// node.
 pub(super) fn waiting(load: &Load) -> impl Iterator<Item = &Work> {
     let all = load.account.work.iter();
     all.filter(|it| it.state != WorkState::Running)
 }
 
-/// Returns whether a process may wait for something that more CPU time would not bring.
+/// Returns whether a process may be waiting for something other than a scheduler, such as a reply,
+/// a timer or a socket. More CPU time would not help such a process.
 fn waits_for_other(seen: &Measurements, load: &Load, activity: &Activity) -> bool {
     let is_in_own_receive = activity.own_frame.as_ref() == activity.stack.first();
     let frame = activity.application_frame();
@@ -134,19 +149,24 @@ fn waits_for_other(seen: &Measurements, load: &Load, activity: &Activity) -> boo
         || is_outside
 }
 
-/// Returns the type of scheduler that a process waits for, if those are full of other work.
+/// Returns the type of scheduler (`normal`, `dirty_cpu` or `dirty_io`) that process `id` has to
+/// wait for because other work fills those schedulers. Returns `None` if it is not delayed that
+/// way.
 pub(super) fn lacked_scheduler(seen: &Measurements, load: &Load, id: &Term) -> Option<String> {
     let activities = || seen.looks.iter().filter_map(|look| look.get(id));
     let mut readiness = seen.gauge(id, |it| it.is_ready.into()).values;
     readiness.extend(activities().map(|it| u64::from(it.is_ready())));
     let is_ready = 2 * readiness.iter().sum::<u64>() > readiness.len() as u64;
     let activity = seen.looks[1].get(id)?;
-    // A server of the application may wait for anything, unless the run queues explain it.
+    // If the process was mostly waiting rather than runnable, blame the schedulers only if it runs
+    // no application code or the run queues are long. Application code may wait for anything.
     let may_be_delayed = activity.own_frame.is_none() || is_congested(seen, load);
     if !is_ready && (!may_be_delayed || waits_for_other(seen, load, activity)) {
         return None;
     }
-    // The stack of a process in a dirty NIF may begin with the caller of that NIF.
+    // To tell whether the process needs a dirty scheduler, look for its top function among the
+    // running processes. Also compare their top stack frames, because the stack of a process in a
+    // dirty NIF may begin with the caller of that NIF.
     let top = &activity.stack.first()?.0;
     let mut running = seen.after.running.iter();
     let is_there =
@@ -172,8 +192,9 @@ fn running(load: &Load) -> impl Iterator<Item = &Work> {
 
 /// Returns the functions that have a large share of the work, the largest first.
 ///
-/// On full schedulers, a process that was only woken is seen as often as one that computes. So only
-/// those count that the reductions point to: the busiest kind, or else short tasks.
+/// On full schedulers, a process that has only been woken is seen as runnable as often as one that
+/// computes. The reductions therefore decide which processes count: those of the busiest kind, or
+/// short-lived tasks if processes that have exited did more of the work.
 fn hot_functions(load: &Load) -> Vec<Work> {
     let (account, leader) = (&load.account, busiest(load).into_iter().next());
     let exited = account.exited_share.unwrap_or(0.0);
@@ -196,8 +217,8 @@ fn hot_functions(load: &Load) -> Vec<Work> {
     hot
 }
 
-/// Returns the kinds that do much of the work, each with a process that was seen running if any
-/// was.
+/// Returns the kinds of process that do much of the node's work, the busiest first. The example of
+/// each kind is a process that was seen running, if there is one.
 fn busiest(load: &Load) -> Vec<Kind> {
     let is_busy = |kind: &&Kind| {
         let rate = kind.reductions_per_second;
@@ -225,13 +246,15 @@ fn busiest(load: &Load) -> Vec<Kind> {
     kinds
 }
 
-/// Returns whether a kind may be named for busy schedulers.
+/// Returns whether the diagnosis may name a kind of process, or one process, as the cause of busy
+/// schedulers.
 pub(super) fn blames_a_kind(seen: &Measurements, load: &Load) -> bool {
     load.schedulers.iter().sum::<f64>() >= SPINNING && !busiest(load).is_empty()
         || busy_process(seen, load).is_some()
 }
 
-/// Returns the kinds that work steadily, with the names of those of their processes.
+/// Returns the kinds of process that worked steadily during the inspection. Each kind maps to the
+/// names of its processes that did so.
 pub(super) fn steady(seen: &Measurements) -> BTreeMap<String, BTreeSet<String>> {
     let is_steady = |id: &&Term| {
         let values = seen.gauge(id, |it| it.reductions).values;
@@ -254,7 +277,11 @@ pub(super) fn steady(seen: &Measurements) -> BTreeMap<String, BTreeSet<String>> 
     kinds.collect()
 }
 
-/// A running process is left to `busy`. A library may wait for its socket while it has no work.
+/// Returns a problem if a process waited in the same function of the application whenever the probe
+/// checked.
+///
+/// Running processes are skipped, because `busy` reports them. Processes without application code
+/// are skipped too, because an idle library may wait on its socket.
 fn long_wait(work: &Work) -> Option<Problem> {
     let is_own = work.processes.application_frame.is_some();
     let waits = work.is_lasting && is_own && work.state != WorkState::Running;
@@ -292,7 +319,8 @@ fn busy(seen: &Measurements, load: &Load) -> Option<Problem> {
         .processes
         .iter()
         .map(|it| account.share_of_work(it.reductions_per_second));
-    // One task after the other keeps a scheduler as busy as one process does.
+    // Treat the processes that have exited like one process. A series of short tasks keeps a
+    // scheduler as busy as a single process that never waits.
     let spins = shares.any(|it| it * schedulers >= SPINNING)
         || account
             .exited_share

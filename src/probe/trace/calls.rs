@@ -228,7 +228,8 @@ impl Calls {
 
     fn begin(&mut self, pid: Pid, call: Option<Call>, function: Term, stack: Vec<Frame>) {
         let open = self.open.entry(pid).or_default();
-        // A tail call leaves the stack as it is. So does recursion, whose frames are merged.
+        // A call is a tail call if its stack equals that of the enclosing call. Exclude recursion,
+        // which also leaves the stack unchanged, because the VM merges repeated frames.
         let is_tail_call = open.last().is_some_and(|outer| {
             let is_recursion = outer.function == function && outer.returns_to(&function);
             outer.stack == stack && !is_recursion
@@ -252,7 +253,9 @@ impl Calls {
             return ended;
         };
         while let Some(inner) = open.pop() {
-            // An exception also ends the calls between its origin and the function that catches it.
+            // Continue with the enclosing call if the inner one was a tail call, or if an exception
+            // has passed through both. An exception ends all calls up to the function that catches
+            // it.
             let is_passed = |outer: &Open| outer.stack.iter().any(|(it, _)| it == to);
             let goes_on =
                 inner.is_tail_call || !inner.returns_to(to) && open.last().is_some_and(is_passed);
