@@ -7,22 +7,26 @@ use beamlink::probe::{Backlog, Errors, Group, Kind, Load, Process, Queue, Usage,
 use crate::cli::units::{amount, time};
 use crate::cli::visit::aligned;
 
-/// A holder with this share of the memory is always named.
+/// The account lists the three largest holders of memory, and further ones only if they have at
+/// least this share of the node's memory.
 const LARGE_SHARE: f64 = 0.05;
 
-/// A process of OTP or Elixir with fewer bytes, such as the code server, is as on every node.
+/// Processes of OTP or Elixir, such as the code server, are not listed as holders of memory below
+/// this many bytes. Every node has such processes.
 const USUAL_FOR_PLATFORM: u64 = 50_000_000;
 
-/// A limit is shown from this share.
+/// The usage of a limit is shown only if it reaches this share of the limit.
 const NOTABLE_SHARE: f64 = 0.5;
 
-/// Nobody asks who does the work of a node that keeps fewer schedulers busy.
+/// The minimum load, as a number of busy schedulers, at which the account lists the processes that
+/// do the work. Below it, the node is almost idle.
 const NOTABLE_WORK: f64 = 0.1;
 
-/// A name of more characters is a label with the data of one process.
+/// The maximum length of a process name that is shown. A longer name is taken for a label with data
+/// of that one process, and the name of its group is shown instead.
 const LONGEST_NAME: usize = 50;
 
-/// Returns the account, escaped. A section with nothing to say is left out.
+/// Returns the account as text that is escaped for a terminal. Empty sections are left out.
 pub(crate) fn text(load: &Load) -> String {
     let sections = [
         ("Memory", memory(load)),
@@ -71,7 +75,7 @@ pub(super) fn group(group: &Group) -> String {
     }
 }
 
-/// Names the example of a group.
+/// Returns the name and the pid of a group's example process.
 pub(super) fn one(group: &Group) -> String {
     match group.example.name.chars().count() {
         ..=LONGEST_NAME => group.example.to_string(),
@@ -79,7 +83,8 @@ pub(super) fn one(group: &Group) -> String {
     }
 }
 
-/// Names a group, and the function that its example is in, if possible one of the application.
+/// Returns the name of a group, followed by the function that its example process is in. A function
+/// of the application is preferred to the top stack frame.
 fn with_place(processes: &Group) -> String {
     let top = processes.stack.first().filter(|_| !processes.is_idle);
     let frame = processes.application_frame.as_ref().or(top);
@@ -89,7 +94,7 @@ fn with_place(processes: &Group) -> String {
     group(processes) + &place.unwrap_or_default()
 }
 
-/// Returns what the processes in a function do there.
+/// Returns the state of the processes in `work` as a phrase, such as `waiting for a socket`.
 pub(super) fn doing(work: &Work) -> String {
     match (work.state, &work.peer) {
         (WorkState::Running, _) => "running".to_owned(),
@@ -251,7 +256,8 @@ fn cpu(load: &Load) -> Vec<String> {
         return lines;
     }
     let rate = |kind: &Kind| kind.reductions_per_second;
-    // Without looks, the work of processes that have exited is unknown.
+    // If it is unknown how much work was done by processes that have exited, say that the shares
+    // refer only to the living processes.
     let whole = match account.exited_share {
         Some(_) => "the work",
         None => "the living processes' work",

@@ -31,7 +31,7 @@ pub(super) fn read(path: &Path) -> Result<Baseline, Failure> {
     })
 }
 
-/// Fails with the reason if the text has no account that can be used.
+/// Parses the text of a baseline file. Fails with the reason if it contains no usable account.
 pub(super) fn parse(text: &str) -> Result<Baseline, String> {
     let mut baseline = Baseline::default();
     let not_json = |error| format!("it is not JSON: {error}");
@@ -65,7 +65,8 @@ pub(super) fn parse(text: &str) -> Result<Baseline, String> {
     }
 }
 
-/// Looks at the outline of an object. As a `Value`, other JSON can take 30 times its size.
+/// Returns whether a JSON object has `value.loads` or `value.account`, without building a `Value`.
+/// Parsed into a `Value`, unrelated JSON can take 30 times its size in memory.
 fn may_have_accounts(object: &str) -> bool {
     #[derive(Deserialize)]
     struct Output {

@@ -1,4 +1,7 @@
 //! Turns one inspection after the other into what begins and what ends, without I/O.
+//!
+//! A *condition* is something that `--watch` reports when it begins and when it ends, such as a
+//! finding. A *part* is something on the node that can stop; see the module `stopped`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,23 +13,28 @@ use super::findings;
 use super::stopped::{self, Part};
 use super::words::{Targets, words};
 
-/// Something has ended once it is absent from so many inspections in a row. One may miss it.
+/// A condition has ended once it is absent from this many inspections in a row. A single inspection
+/// may miss it.
 const ABSENT: u32 = 2;
 
-/// A part counts as one of the node once it was in so many inspections in a row, so that a short
-/// job is not missed afterwards.
+/// The number of inspections in a row in which a process or another `Part` must appear before it is
+/// expected to keep running. Otherwise the end of a short job would be reported as a stop. Growth
+/// and idleness must also last this long before they are reported.
 const STEADY: u32 = 3;
 
-/// A wait that was printed before is printed again only after so many inspections in a row.
+/// A long wait that has been printed before is printed again only if it lasts for this many
+/// inspections in a row.
 const LONG_AGAIN: u32 = 15;
 
-/// A figure must grow by this many times the amount that `--baseline` lists, such as 50 MB.
+/// The factor between the growth thresholds of `--watch` and `--baseline`. For memory, `--watch`
+/// needs 50 MB where `--baseline` needs 5 MB.
 const COARSER: u64 = 10;
 
-/// No further parts are learned beyond this number, on a node whose names keep changing.
+/// The maximum number of `Part`s, and of long waits, that a tracker remembers. It bounds the memory
+/// for a node whose process names keep changing.
 const MOST_PARTS: usize = 20_000;
 
-/// What a line is about.
+/// The category of a line that `--watch` prints.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Class {
@@ -37,21 +45,23 @@ pub(super) enum Class {
     NotExamined,
 }
 
-/// Something that holds for a while, or a spike.
+/// Something that `--watch` reports: a state that begins and later ends, such as a finding, or a
+/// single spike.
 #[derive(Debug, Clone)]
 pub(super) struct Condition {
     pub(super) class: Class,
-    /// It is not escaped yet.
+    /// The description to print. It is not yet escaped for a terminal.
     pub(super) text: String,
     pub(super) value: Value,
     kind: Option<ProblemKind>,
-    /// In how many inspections in a row it must be before it begins.
+    /// The number of inspections in a row in which the condition must appear before it is reported.
     patience: u32,
-    /// Conditions with the same subject are stages of one problem.
+    /// What the condition is about. Conditions with the same subject are stages of one problem,
+    /// such as a blocked server and later its long mailbox.
     subject: String,
 }
 
-/// A condition with what tells it from the others of its class.
+/// A condition, preceded by a key that distinguishes it from the others of its class.
 type Keyed = (String, Condition);
 
 /// A condition that begins (`true`) or ends.
@@ -65,16 +75,18 @@ struct Tracked {
     absent: u32,
 }
 
-/// The conditions of one node.
+/// Tracks the conditions of one node from one inspection to the next.
 #[derive(Debug, Default)]
 pub(super) struct Tracker {
-    /// The baseline, or else the first inspection, with the parts that have appeared since.
+    /// What each inspection is compared with: the baseline, or else the first inspection. Processes
+    /// and other `Part`s that appear later and keep running are added to it.
     reference: Option<Reference>,
-    /// In how many inspections in a row each part has been.
+    /// For each `Part` of the latest inspection, the number of inspections in a row that contained
+    /// it.
     runs: BTreeMap<Part, u32>,
-    /// By their class, and what they are about.
+    /// The conditions that have begun or may soon begin, by their class and their key.
     tracked: BTreeMap<(Class, String), Tracked>,
-    /// The waits for a socket, a port or a node that have begun so far.
+    /// The keys of the long waits (for a socket, a port or a node) that have been seen so far.
     waits: BTreeSet<String>,
 }
 
@@ -103,7 +115,8 @@ impl Condition {
         }
     }
 
-    /// Returns a condition that is no problem, with its subject.
+    /// Creates a condition that does not come from a `Problem`, such as growth or a stopped
+    /// process. Its key is `subject`.
     fn other(class: Class, text: String, value: Value, patience: u32, subject: String) -> Keyed {
         let condition = Condition {
             class,
@@ -117,7 +130,8 @@ impl Condition {
     }
 }
 
-/// Returns the function that says most about a problem, if its first line does not name one.
+/// Returns the function to append to a problem's line, which shows where its process is. Returns
+/// `None` if there is none, or if the problem's own text already names it.
 fn place(problem: &Problem) -> Option<&String> {
     fn of(group: &Group) -> Option<&String> {
         let top = group.stack.first().filter(|_| !group.is_idle);
@@ -152,15 +166,19 @@ impl Tracker {
         }
     }
 
-    /// Returns what has ended with this inspection, and then what has begun, the gravest first.
+    /// Records an inspection. Returns the conditions that have ended, followed by those that have
+    /// begun, the most serious first.
     pub(super) fn update(&mut self, inspection: &Inspection, targets: &Targets) -> Vec<Change> {
         let mut now = problems(inspection, targets);
         now.extend(self.differences(&inspection.load));
         let mut changes = Vec::new();
-        // A stuck node tells nothing about anything else.
+        // End conditions only if the inspection has an inventory. A stuck node sends none, and its
+        // inspection does not show whether the other conditions still hold.
         if inspection.load.account.inventory.is_some() {
             self.tracked.retain(|(class, topic), it| {
-                // What has got worse has not ended.
+                // A condition lasts if it is present again. One that has begun also lasts if its
+                // subject has another condition that is at least as serious, because it has then
+                // only got worse.
                 let lasts = |(its, one): &Keyed| {
                     let is_worse = one.subject == it.condition.subject && one.class <= *class;
                     its == topic && one.class == *class || it.has_begun && is_worse
@@ -202,14 +220,17 @@ impl Tracker {
         changes
     }
 
-    /// Returns what has stopped or grown, and then learns the parts of `load`.
+    /// Returns the conditions for what has stopped or grown since the reference. Then adds the
+    /// `Part`s of `load` that have run for long enough to the reference.
     fn differences(&mut self, load: &Load) -> Vec<Keyed> {
         let Some(parts) = stopped::parts(load) else {
             return Vec::new();
         };
         let reference = self.reference.get_or_insert_with(|| {
             let mut first = Reference::of(load);
-            // One inspection does not tell a job from a worker.
+            // Leave supervised children and working processes out of the first reference. One
+            // inspection cannot tell a short job from a permanent worker, so they are added only
+            // after `STEADY` inspections.
             let is_job = |it: &Part| matches!(it, Part::Child { .. } | Part::Work { .. });
             first
                 .parts
@@ -229,10 +250,11 @@ impl Tracker {
         }
         let stopped = comparison.stopped.iter().map(|it| {
             let patience = match it.part {
-                // A lost connection is worth a line even if it comes back at once.
+                // Report a lost connection immediately, even if it comes back at once.
                 Part::Peer { .. } => 1,
                 Part::Work { .. } => STEADY,
-                // A child may be between two restarts.
+                // Wait for a second inspection, because a child may be missing only while its
+                // supervisor restarts it.
                 _ => ABSENT,
             };
             let subject = format!("{:?}", it.part);
@@ -246,7 +268,8 @@ impl Tracker {
     }
 }
 
-/// Returns each problem and gap by itself, because one may outlast its cause.
+/// Returns a condition for each problem and each unexamined part of the node. A consequence gets
+/// its own condition, because it may outlast its cause.
 fn problems(inspection: &Inspection, targets: &Targets) -> Vec<Keyed> {
     let mut all: Vec<Keyed> = Vec::new();
     let lists = [
@@ -272,7 +295,8 @@ fn problems(inspection: &Inspection, targets: &Targets) -> Vec<Keyed> {
             }
         }
     }
-    // The others are findings.
+    // Add only the gaps that are not failures. The failed ones are findings, so the loop above has
+    // already added them.
     let gaps = inspection
         .load
         .account

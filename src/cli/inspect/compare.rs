@@ -12,38 +12,46 @@ use crate::cli::foreign;
 use crate::cli::units::time;
 use crate::cli::visit::aligned;
 
-/// How many rows each list of the text has.
+/// The maximum number of rows in each list of the text output.
 const SHOWN: usize = 12;
 
-/// The memory of a healthy node varies by about this many bytes between two garbage collections.
+/// The minimum growth of memory, in bytes, that is reported. The memory of a healthy node varies by
+/// about this much between two garbage collections.
 const MORE_BYTES: u64 = 5_000_000;
 
-/// Ordinary traffic changes the number of processes by less than this.
+/// The minimum growth in the number of processes that is reported. Ordinary traffic causes smaller
+/// changes.
 const MORE_PROCESSES: u64 = 100;
 
-/// Ordinary traffic changes the number of ports or file descriptors by less than this.
+/// The minimum growth in the number of ports or file descriptors that is reported. Ordinary traffic
+/// causes smaller changes.
 const MORE_PORTS: u64 = 50;
 
-/// A cache that warms up gains about this many objects.
+/// The minimum growth in the number of objects in a table that is reported. A cache that warms up
+/// gains about this many.
 const MORE_OBJECTS: u64 = 10_000;
 
-/// Modules that are loaded late add about this many atoms.
+/// The minimum growth in the number of atoms that is reported. Modules that are loaded late add
+/// about this many.
 const MORE_ATOMS: u64 = 5000;
 
-/// A large figure varies more, so it must also have grown by one part in this many.
+/// Growth is reported only if it also reaches the earlier value divided by this number, because
+/// large values vary more.
 const PARTS_OF_A_FIGURE: u64 = 10;
 
-/// An estimated count changes in steps, which stay below one in this many of all processes.
+/// The number of processes of one kind must also grow by the node's process count divided by this
+/// number. On a large node it is an estimate, which changes in steps below that size.
 const PARTS_OF_AN_ESTIMATE: u64 = 200;
 
-/// What a node is compared with.
+/// The earlier state of a node, with which a new inspection is compared.
 #[derive(Debug)]
 pub(super) struct Reference {
     measured_at: u64,
     figures: Vec<Figure>,
-    /// Whether the names of its kinds have labels, which version 1 lacks.
+    /// Whether the names of the kinds of process include their labels. They do not in version 1 of
+    /// the account's format.
     has_labels: bool,
-    /// `None` if the account has no inventory.
+    /// What was running on the node, or `None` if the account has no inventory.
     pub(super) parts: Option<BTreeMap<Part, Rate>>,
     /// The supervisors of which no child was read.
     unread: Vec<String>,
@@ -53,7 +61,7 @@ pub(super) struct Reference {
 #[derive(Debug, Serialize)]
 pub(super) struct Comparison {
     node: String,
-    /// The age of the baseline.
+    /// The age of the baseline, in seconds.
     seconds: u64,
     has_restarted: bool,
     pub(super) grown: Vec<Growth>,
@@ -68,12 +76,13 @@ pub(super) struct Growth {
     pub(super) what: String,
     /// `bytes` or `count`.
     unit: &'static str,
-    /// `None` if it was not among the greatest.
+    /// The earlier value, or `None` if the baseline lacks it. An account lists only the largest
+    /// kinds of process and tables.
     before: Option<u64>,
     now: u64,
 }
 
-/// A name, a unit, a value, and the least growth that is worth a row.
+/// One measurement: its name, its unit, its value, and the minimum growth that is reported.
 type Figure = (String, &'static str, u64, u64);
 
 fn figures(load: &Load, with_labels: bool) -> Vec<Figure> {
@@ -119,7 +128,7 @@ fn figures(load: &Load, with_labels: bool) -> Vec<Figure> {
     ];
     let counts = counts.into_iter();
     all.extend(counts.filter_map(|(what, it, least)| Some(count(what.into(), it?.count, least))));
-    // Several tables can have one name.
+    // Add up the figures that have the same name, because several tables can share a name.
     let mut sums: Vec<Figure> = Vec::new();
     for figure in all {
         match sums.iter_mut().find(|sum| sum.0 == figure.0) {
@@ -149,7 +158,8 @@ impl Reference {
         self.compare_coarsely(load, 1)
     }
 
-    /// Compares, but a figure must have grown by `factor` times the usual amount.
+    /// Compares `load` with this reference, with the minimum growth of each figure multiplied by
+    /// `factor`.
     pub(super) fn compare_coarsely(&self, load: &Load, factor: u64) -> Comparison {
         let growth = |(what, unit, now, least): Figure| {
             let before = self.figures.iter().find(|it| it.0 == what).map(|it| it.2);
@@ -221,7 +231,7 @@ impl fmt::Display for Growth {
 }
 
 impl Comparison {
-    /// Returns the lines below the account, escaped.
+    /// Returns the comparison as text to print below the account, escaped for a terminal.
     pub(super) fn text(&self) -> String {
         let restart = match self.has_restarted {
             true => " (the node has restarted since)",

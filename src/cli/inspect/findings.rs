@@ -103,7 +103,8 @@ pub(super) fn describe(
         let which = if others.is_empty() { "" } else { ", chiefly" };
         verdict += &format!("{which}: {}", foreign::line(&briefly(first, targets)));
     }
-    // A terminal shows the end, so the gravest comes last.
+    // Print the findings in reverse order, with the most serious last. The end of the output is
+    // what stays visible in a terminal.
     let cut = (findings.iter().skip(2 * SHOWN)).chain(observations.iter().skip(SHOWN));
     let cut = listed(cut.map(|it| briefly(it, targets)));
     if !cut.is_empty() {
@@ -137,7 +138,8 @@ pub(super) fn describe(
     (paragraphs.join("\n\n"), value, status)
 }
 
-/// Returns a load without the rows of its account that these findings tell.
+/// Returns a copy of `load` without the rows of its account that `findings` already report, so that
+/// nothing is printed twice.
 fn untold<'a>(load: &Load, findings: impl Iterator<Item = &'a Finding>) -> Load {
     let mut rest = load.clone();
     let account = &mut rest.account;
@@ -172,7 +174,8 @@ fn untold<'a>(load: &Load, findings: impl Iterator<Item = &'a Finding>) -> Load 
     rest
 }
 
-/// Leaves out the label of a kind after its first mention, unless only labels tell kinds apart.
+/// Removes the label from the name of a kind of process, `call (label)`, after its first mention in
+/// `text`. The label stays if another kind has the same initial call.
 fn labels_once(mut text: String, loads: &[Load]) -> String {
     let kinds = || {
         loads
@@ -191,7 +194,8 @@ fn labels_once(mut text: String, loads: &[Load]) -> String {
     text
 }
 
-/// Joins up to ten different names.
+/// Joins the distinct names with commas. If there are more than ten, it lists nine and the number
+/// of the others.
 fn listed(names: impl Iterator<Item = String>) -> String {
     let mut all: Vec<String> = Vec::new();
     for name in names.filter(|it| !it.is_empty()) {
@@ -205,13 +209,14 @@ fn listed(names: impl Iterator<Item = String>) -> String {
     all.join(", ")
 }
 
-/// Returns the consequences that restate a finding, and the others.
+/// Splits the consequences of a finding into those that only repeat it, and the others.
 fn consequences(finding: &Finding) -> (Vec<&Finding>, Vec<&Finding>) {
     let all = finding.consequences.iter();
     all.partition(|it| restates(&it.problem, &finding.problem))
 }
 
-/// Returns whether a consequence only says again that the process of a finding holds others up.
+/// Returns whether `consequence` only repeats what `cause` says: that the same process keeps others
+/// waiting.
 fn restates(consequence: &Problem, cause: &Problem) -> bool {
     use Problem as P;
     let server = match consequence {
@@ -231,7 +236,7 @@ fn values(findings: &[Finding], targets: &Targets) -> Value {
     findings.iter().map(|it| value(it, targets)).collect()
 }
 
-/// Returns a finding for `--json`, with its words.
+/// Returns a finding as JSON for `--json`, with its title, description and remedy added as text.
 pub(super) fn value(finding: &Finding, targets: &Targets) -> Value {
     let (mut value, words) = (json!(finding), words(finding, targets));
     value["title"] = json!(words.title);
@@ -277,7 +282,8 @@ fn similar(finding: &Finding) -> Option<String> {
     let total = all.filter_map(messages).reduce(u64::saturating_add);
     let total = total.map(|total| format!(", with {total} messages in all"));
     let (count, total) = (finding.similar.len(), total.unwrap_or_default());
-    // A sample has only the 50 greatest processes of each order.
+    // From 40 similar findings on, say "at least". The count may be incomplete, because a sample
+    // lists only the top 50 processes by each measure.
     let bound = if count >= 40 { "at least " } else { "" };
     let (own, nodes) = (topic(&finding.problem), nodes.join(", "));
     let others = finding.similar.iter().map(|it| topic(&it.problem));

@@ -181,7 +181,9 @@ impl InspectArgs {
         findings::report(inspections, self.earlier.as_ref(), &self.targets.borrow())
     }
 
-    /// Returns what the node has sent before a timeout. It is too little for a comparison.
+    /// Returns a report of what the node had sent before the timeout, or the timeout itself if it
+    /// had sent nothing. The report ignores `--baseline`, because the data is too incomplete to
+    /// compare.
     fn incomplete(&self, settings: &Visit, timeout: Failure) -> Result<Answer, Failure> {
         let progress = self.progress.borrow_mut().remove(&settings.label);
         let Some((_, partial)) = progress.and_then(|it| it.borrow().partial.clone()) else {

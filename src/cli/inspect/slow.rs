@@ -8,7 +8,8 @@ use tokio::sync::watch::Receiver;
 
 use crate::cli::console;
 
-/// The time between two notes. The first one also waits for two intervals.
+/// The time between two progress notes. The first note comes after this time plus twice the
+/// inspection's interval.
 const PERIOD: Duration = Duration::from_secs(10);
 
 /// Prints a note now and then, once the inspection is overdue.

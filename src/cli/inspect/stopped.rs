@@ -1,4 +1,7 @@
 //! The parts of a node that can stop, and whether one has.
+//!
+//! A *part* is a connection to a peer, an application, a registered process, a kind of child of a
+//! supervisor, or a kind of process that works steadily.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -6,19 +9,22 @@ use std::fmt;
 use beamlink::probe::{Inventory, Kind, Load};
 use serde::Serialize;
 
-/// A kind works from this many reductions a second, besides those that the probe causes.
+/// The minimum reductions per second at which a kind of process counts as working, in addition to
+/// those that the probe causes.
 const WORKING: u64 = 200;
 
 /// The probe's questions cost an idle process up to this many reductions a second.
 const CAUSED_BY_PROBE: u64 = 30;
 
-/// A kind is idle only if its work has also fallen by this factor.
+/// A kind of process counts as idle only if its reductions per second have also fallen by this
+/// factor since the baseline.
 const FALL: u64 = 10;
 
-/// How many kinds, and how many processes, an account has that lead by reductions.
+/// The lengths of an account's two top lists by reductions: of kinds of process, and of single
+/// processes.
 const LISTED: (usize, usize) = (20, 50);
 
-/// Something that runs on a node. The order is that of the output.
+/// Something that runs on a node and can stop. The output lists the variants in this order.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(tag = "what", rename_all = "snake_case")]
 pub(super) enum Part {
@@ -35,7 +41,7 @@ pub(super) enum Part {
         name: String,
         supervisor: String,
     },
-    /// A kind of process that works.
+    /// A kind of process that was working steadily.
     Work {
         name: String,
     },
@@ -46,11 +52,11 @@ pub(super) enum Part {
 pub(super) struct Rate {
     reductions: u64,
     processes: u64,
-    /// The names of those that work.
+    /// The registered names of the processes that were working.
     registered: Vec<String>,
 }
 
-/// Returns the parts that run, or `None` if the load does not tell.
+/// Returns everything that is running on the node, or `None` if `load` has no inventory.
 pub(super) fn parts(load: &Load) -> Option<BTreeMap<Part, Rate>> {
     let (account, inventory) = (&load.account, load.account.inventory.as_ref()?);
     let peers = account.nodes.connected.iter().cloned();
@@ -75,7 +81,8 @@ pub(super) fn parts(load: &Load) -> Option<BTreeMap<Part, Rate>> {
     let working = account.kinds.iter().filter(works).map(|kind| {
         let name = kind.group.name.clone();
         let names = inventory.working.iter().filter_map(|it| it.get(&name));
-        // The label of a process is in its kind already.
+        // Keep only registered names. Any other name is a label or an initial call, which the name
+        // of the kind already contains.
         let is_registered = |it: &&String| inventory.registered.iter().any(|all| all.contains(*it));
         let rate = Rate {
             reductions: kind.reductions_per_second,
@@ -121,7 +128,8 @@ impl Part {
 
 fn is_idle(name: &str, earlier: &Rate, load: &Load) -> bool {
     let (account, little) = (&load.account, earlier.reductions / FALL);
-    // Short tasks may work without being in a sample.
+    // The kind is not idle if the probe saw its processes at work briefly. Short-lived tasks can
+    // work between two samples without appearing in either.
     if account
         .work
         .iter()
@@ -132,7 +140,9 @@ fn is_idle(name: &str, earlier: &Rate, load: &Load) -> bool {
     if let Some(kind) = account.kinds.iter().find(|it| it.group.name == name) {
         return kind.reductions_per_second <= little.min(noise(kind));
     }
-    // A kind that is not listed does less than those that are.
+    // The account does not list this kind, so it does less work than the busiest ones that are
+    // listed. That proves it idle only if the top lists are not filled with entries above the
+    // threshold for idleness.
     let kinds = account
         .kinds
         .iter()
@@ -154,7 +164,7 @@ pub(super) struct Stopped {
     pub(super) earlier: Rate,
 }
 
-/// It is not escaped yet.
+/// Writes what has stopped. The text is not yet escaped for a terminal.
 impl fmt::Display for Stopped {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.part {
@@ -173,7 +183,8 @@ impl fmt::Display for Stopped {
     }
 }
 
-/// Returns the supervisors of which it is unknown whether they still have their kinds of children.
+/// Returns the supervisors for which `now` cannot tell whether the children in `parts` still run,
+/// because the probe did not read all of their children.
 pub(super) fn unread<'a>(parts: &'a BTreeMap<Part, Rate>, now: &'a Inventory) -> BTreeSet<&'a str> {
     let unread = parts.keys().filter_map(|part| {
         let Part::Child { name, supervisor } = part else {

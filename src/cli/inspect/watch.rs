@@ -29,14 +29,14 @@ const BACKLOG: usize = 256;
 /// The pause before a probe that has failed is started again.
 const RETRY: Duration = Duration::from_secs(5);
 
-/// A node is overdue if an inspection is missing for this long, besides three intervals and a
-/// millisecond for each process.
+/// The node counts as unresponsive if the next inspection takes longer than this time, plus three
+/// intervals, plus a millisecond for each of its processes.
 const OVERDUE: Duration = Duration::from_secs(15);
 
-/// What the visits of one command share.
+/// The state that the watches of all nodes share within one command.
 #[derive(Default)]
 pub(super) struct Watches {
-    /// By the label of each node.
+    /// The outcome so far for each node, by the label that marks its output.
     outcomes: RefCell<HashMap<Option<NodeName>, Outcome>>,
     ended: SetOnce<()>,
 }
@@ -47,7 +47,8 @@ struct Outcome {
     /// The name of the node, once it is connected.
     node: Option<NodeName>,
     had_finding: bool,
-    /// When the next inspection is overdue. It is `None` before the first.
+    /// The time at which the next inspection is overdue. It is `None` until the first one has
+    /// arrived.
     due: Option<Instant>,
     /// Why the node is not being inspected.
     failure: Option<Failure>,
@@ -59,7 +60,7 @@ impl Watches {
         self.ended.wait().await;
     }
 
-    /// Returns the result for a node that is no longer watched.
+    /// Returns the result for a node after its watch has ended.
     pub(super) fn result(&self, settings: &Visit) -> Result<Answer, Failure> {
         let outcome = self.outcomes.borrow_mut().remove(&settings.label);
         let Outcome {
@@ -135,7 +136,8 @@ pub(super) async fn run(
             () = args.watches.ended() => break,
         }
     }
-    // Another node may have set it.
+    // Tell the watches of the other nodes to end too. Ignore the error, which only means that one
+    // of them has already done so.
     let _ = args.watches.ended.set(());
     leave(later.as_ref(), settings).await;
     args.watches.result(settings)
@@ -173,12 +175,13 @@ impl<'a> Watch<'a> {
         change(all.entry(self.settings.label.clone()).or_default())
     }
 
-    /// Prints the updates of one probe. It returns `Ok` only if nobody reads them.
+    /// Starts a probe and prints its updates. Returns `Ok` only when stdout accepts no more output.
     async fn follow(&mut self, visitor: &Visitor) -> Result<(), Failure> {
         let mut probe = Probe::start(visitor.runtime(), visitor.peer()).await?;
         let (sender, mut updates) = mpsc::channel(BACKLOG);
         let watching = probe.watch(self.args.interval, sender);
-        // The spikes before a failure are printed too, because they may be its cause.
+        // Use `join!`, so that the queued updates are still printed if the probe fails. A spike
+        // just before the failure may be its cause.
         let printing = async move {
             while let Some(update) = updates.recv().await {
                 let lines = self.lines(update, &self.args.targets.borrow());
@@ -248,7 +251,8 @@ impl<'a> Watch<'a> {
         self.line(event, &text, json!({"class": class, "value": value}))
     }
 
-    /// Says why the node is not inspected, unless that is known, and leaves its last account.
+    /// Prints why the node cannot be inspected, unless the same reason was just printed. If the
+    /// connection is lost, it also prints the node's last account.
     async fn interrupted(&self, failure: Failure, is_lost: bool) {
         let message = foreign::without_passwords(&failure.message);
         let earlier = self.outcome(|it| it.failure.replace(failure));
@@ -281,7 +285,8 @@ impl<'a> Watch<'a> {
         }
     }
 
-    /// Returns one line of output, escaped. `fields` are the further ones of `--json`.
+    /// Returns one line of output, escaped for a terminal. `fields` holds additional fields for the
+    /// JSON object, and is used only with `--json`.
     fn line(&self, event: &str, text: &str, mut fields: Value) -> String {
         let now = Timestamp::now();
         if !self.settings.json {
@@ -294,7 +299,8 @@ impl<'a> Watch<'a> {
     }
 }
 
-/// Prints on another thread, so that ticks go on. Returns false if stdout takes no more.
+/// Prints on another thread, so that a blocked stdout does not stop the ticks that keep the
+/// connection alive. Returns false if stdout accepts no more output.
 async fn print(lines: String) -> bool {
     let written = tokio::task::spawn_blocking(move || console::try_print_bytes(lines.as_bytes()));
     matches!(written.await, Ok(Ok(())))

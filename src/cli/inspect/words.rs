@@ -95,7 +95,7 @@ pub(super) fn topic(problem: &Problem) -> String {
 /// The title, the lines of what was seen, and the remedy.
 type Parts = (&'static str, Vec<String>, String);
 
-/// Returns the line that leaves a missing connection to the doctor.
+/// Returns a line that says that `node` lacks a connection, and recommends `beamlink doctor`.
 pub(super) fn see_doctor(node: &str, targets: &Targets) -> String {
     let doctor = Here(node, targets).command("doctor", "");
     format!("{node} is not connected to a node that it knows. If it should be, run {doctor}.")
@@ -104,7 +104,8 @@ pub(super) fn see_doctor(node: &str, targets: &Targets) -> String {
 /// The node of a finding.
 struct Here<'a>(&'a str, &'a Targets);
 
-/// Returns `head` and the top frames. The application's frame replaces the last if it lies deeper.
+/// Returns `head`, followed by a line for each of the top stack frames. If `application_frame` is
+/// not among them, it replaces the last one.
 fn with_stack(head: String, stack: &[String], application_frame: &Option<String>) -> Vec<String> {
     let top = &stack[..stack.len().min(FRAMES)];
     let deeper = application_frame.as_ref().filter(|it| !top.contains(it));
@@ -114,7 +115,8 @@ fn with_stack(head: String, stack: &[String], application_frame: &Option<String>
     [head].into_iter().chain(frames).chain(deeper).collect()
 }
 
-/// Does the same for the example of a group. The stack of an idle server would say nothing.
+/// Returns `head`, followed by the top stack frames of the group's example process. The frames are
+/// left out for an idle server, because they would show only its receive loop.
 fn with_example(head: String, group: &Group) -> Vec<String> {
     if group.is_idle || group.stack.is_empty() {
         return vec![head];

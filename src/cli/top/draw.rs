@@ -15,7 +15,8 @@ use crate::cli::units::{amount, time};
 use crate::http::State;
 
 pub(super) fn draw(frame: &mut Frame<'_>, top: &Top) {
-    // The title and two lines for each finding, or one line if nothing is wrong. The nodes keep half of the room if they need it.
+    // The findings need a row for the title, and two rows each or one row if there are none. Limit
+    // their height so that the list of nodes keeps up to half of the free rows.
     let wanted = match top.pane {
         Pane::Findings => 0,
         _ => (top.view.findings.len() * 2).max(1) + 1,
@@ -52,7 +53,8 @@ pub(super) fn draw(frame: &mut Frame<'_>, top: &Top) {
 fn figures(frame: &mut Frame<'_>, top: &Top, area: Rect) {
     let view = &top.view;
     let own = view.nodes.iter().find(|node| node.own);
-    // For a hidden node all others are hidden.
+    // Count only visible peers, unless the observed node is hidden itself. All connections of a
+    // hidden node are hidden.
     let counts = |hidden: bool| !hidden || own.is_some_and(|own| own.hidden);
     let up = view.nodes.iter();
     let up = up.filter(|node| node.state == State::Up && !node.own && counts(node.hidden));
@@ -182,7 +184,8 @@ fn help(frame: &mut Frame<'_>, area: Rect) {
 fn findings_of(frame: &mut Frame<'_>, top: &Top, area: Rect) {
     let findings = &top.view.findings;
     let mut title = format!("FINDINGS {}", findings.len());
-    // The precaution would fill the single line of each remedy.
+    // Show the advice to save ExESDB's events once in the title, and remove it from the remedies.
+    // Each remedy has only one line here, which that advice would fill.
     let mut remedies = findings.iter().map(remedy_of);
     if remedies.any(|remedy| without_precaution(remedy) != remedy) {
         title += "  First save the events of each ExESDB node that runs alone: F3";

@@ -24,7 +24,8 @@ const RESTORE_LIMIT: Duration = Duration::from_secs(1);
 pub(super) fn watch() -> Arc<AtomicBool> {
     let stop = Arc::new(AtomicBool::new(false));
     let flag = stop.clone();
-    // If signals cannot be caught, they end the process.
+    // If the signal handlers cannot be installed, this thread just returns. A signal then has its
+    // default effect and terminates the process.
     std::thread::spawn(move || {
         wait_for_signal()?;
         flag.store(true, Ordering::Relaxed);
@@ -32,7 +33,8 @@ pub(super) fn watch() -> Arc<AtomicBool> {
         let _ = disable_raw_mode();
         end()
     });
-    // Once the terminal is gone, crossterm's `poll` tries to read from it forever.
+    // Exit from a separate thread when the terminal is gone. The main thread cannot do it, because
+    // crossterm's `poll` then tries to read from the terminal forever.
     std::thread::spawn(|| {
         wait_for_hangup()?;
         end()
@@ -65,11 +67,12 @@ fn wait_for_hangup() -> io::Result<()> {
         tty = File::open("/dev/tty")?;
         tty.as_fd()
     };
-    // A hangup is reported without being asked for.
+    // Request no events, because `poll` always reports a hangup.
     let mut watched = [PollFd::from_borrowed_fd(terminal, PollFlags::empty())];
     loop {
         match poll(&mut watched, None) {
-            // Some systems cannot watch a terminal, and say so at once.
+            // Some systems cannot poll a terminal, and return `POLLNVAL` at once. Do not mistake
+            // that for a hangup.
             Ok(_) if watched[0].revents().contains(PollFlags::NVAL) => {
                 return Err(io::ErrorKind::Unsupported.into());
             }

@@ -128,7 +128,7 @@ impl Top {
             let by_column = match self.sort {
                 Sort::Name => Ordering::Equal,
                 Sort::State => (one.state as u8).cmp(&(other.state as u8)),
-                // The greatest first, as in htop.
+                // Sort numeric columns in descending order, as htop does.
                 _ => number(other).total_cmp(&number(one)),
             };
             by_column.then_with(|| one.name.cmp(&other.name))

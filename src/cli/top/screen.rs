@@ -17,7 +17,8 @@ use crate::cli::visit::Failure;
 /// How long we wait for a key before we look for an answer.
 const SOON: Duration = Duration::from_millis(50);
 
-/// How often a screen is drawn without a key or an answer, so that it can say that one is overdue.
+/// How often the screen is redrawn if no key or answer arrives, so that it can show that an answer
+/// is overdue.
 const REFRESH: Duration = Duration::from_secs(1);
 
 /// The state of a screen, which answers and keys change.
@@ -38,8 +39,8 @@ pub(super) fn show<S: Screen>(
     let terminals = || [io::stdin().is_terminal(), io::stdout().is_terminal()];
     let at_start = terminals();
     let shown = ratatui::try_init().and_then(|terminal| {
-        // Its `Drop` and `ratatui::restore` print their errors with `eprintln!`, which panics if
-        // the terminal is gone.
+        // Avoid the terminal's `Drop` and `ratatui::restore`, and restore it by hand. Both print
+        // their errors with `eprintln!`, which panics if the terminal is gone.
         let mut terminal = ManuallyDrop::new(terminal);
         let shown = run(&mut terminal, screen, answers, stop);
         let _ = ratatui::try_restore();
@@ -48,7 +49,8 @@ pub(super) fn show<S: Screen>(
     });
     match shown {
         Ok(()) => Ok(()),
-        // The terminal is gone. Not each of crossterm's errors says so.
+        // Exit normally if the terminal is gone. Not all of crossterm's errors show that as `EIO`,
+        // so also check whether stdin or stdout has ceased to be a terminal.
         Err(error) if Errno::from_io_error(&error) == Some(Errno::IO) => Ok(()),
         Err(_) if terminals() != at_start => Ok(()),
         Err(error) => {

@@ -89,7 +89,9 @@ impl Here<'_> {
             head += &format!("; {} of the work is by {}", percent(*share), group(most));
         }
         let mut seen = vec![head];
-        // A scheduler also counts as busy while the operating system does not run its thread.
+        // Point to the host if the node got less than half the CPU time that its busy schedulers
+        // suggest. A scheduler also counts as busy while the operating system does not run its
+        // thread.
         if let Some(cores) = cores.filter(|cores| *cores < schedulers / 2.0) {
             seen.push(format!(
                 "it got only {} of a core: check the load of its host, and its CPU quota",
@@ -271,7 +273,9 @@ impl Here<'_> {
                 (1, true) => format!("{} runs {}", one.example, one.name),
                 _ => group(one),
             };
-            // The example of a kind with many reductions may only wait at that moment.
+            // For overloaded normal schedulers, leave out the example's stack. The kind was chosen
+            // for its reductions, and its example may just have been waiting when its stack was
+            // read.
             match pool == "normal" && !is_stuck {
                 true => seen.push(head),
                 false => seen.extend(with_example(head, one)),

@@ -46,7 +46,7 @@ pub(super) struct TopNode {
     has_screen: AtomicBool,
     /// It is opened for the first update.
     terminal: OnceCell<Terminal>,
-    /// What the screen shows, by the label of each node.
+    /// The latest sample of each node, which the screen shows, by the node's label.
     samples: RefCell<HashMap<Option<NodeName>, Sample>>,
     /// Set when the screen is closed, with the reason if that was a failure.
     closed: watch::Sender<Option<Option<String>>>,
@@ -126,8 +126,8 @@ impl TopNode {
             || sample.is_some_and(|sample| sample.overdue < Instant::now().into_std())
     }
 
-    /// Adds the last sample of a node to its failure. If the node was killed for lack of memory,
-    /// nothing else names the large process.
+    /// Adds a report of the node's last sample to `failure`. If the node was killed for lack of
+    /// memory, this report is the only thing that shows which process was large.
     fn with_last_sample(&self, mut failure: Failure, settings: &Visit) -> Result<Answer, Failure> {
         let Some(Sample { load, time, .. }) = self.samples.borrow_mut().remove(&settings.label)
         else {
@@ -160,7 +160,9 @@ impl Command for TopNode {
             };
             Ok::<_, ProbeError>((probe.load(delay).await?, probe))
         };
-        // With --all, another node may have opened the screen, which a warning would spoil.
+        // With `--all` on a screen, create the listener early, because it turns off the warnings
+        // about a silent node. The task of another node may already have opened the screen, and a
+        // printed warning would garble it.
         let peer = visitor.peer();
         let listener = (has_screen && self.is_for_all).then(|| Listener::of(peer));
         let (load, mut probe) = match listener {
@@ -197,7 +199,7 @@ impl ForAll for TopNode {
     }
 
     async fn ended(&self) {
-        // `self` has the sender, so this does not fail.
+        // Ignore the result: `wait_for` fails only if the sender is dropped, and `self` owns it.
         let _ = self.closed.subscribe().wait_for(Option::is_some).await;
     }
 
@@ -239,7 +241,8 @@ impl Terminal {
     }
 
     fn update(&self, update: Update) {
-        // If the screen takes no more, `closed` says why.
+        // Sending fails only if the drawing thread has ended. Ignore that, because the thread
+        // reports its end through `closed`.
         let _ = self.updates.send(update);
     }
 }
@@ -247,7 +250,8 @@ impl Terminal {
 impl Drop for Terminal {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
-        // After a panic, ratatui has restored the terminal.
+        // Wait until the drawing thread has restored the terminal. Ignore a panic in that thread,
+        // because ratatui's panic hook has then restored it.
         let _ = self.thread.take().map(JoinHandle::join);
     }
 }

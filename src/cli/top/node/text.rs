@@ -12,7 +12,8 @@ use crate::cli::visit::aligned;
 /// How many processes a pipe gets for each order, and how many ETS tables.
 const PRINTED: usize = 10;
 
-/// The same number for the last report about a lost node.
+/// How many processes for each sort order, and how many ETS tables, the last report about a lost
+/// node shows.
 const LEADING: usize = 3;
 
 /// The column by which processes are sorted, the greatest first.
@@ -106,8 +107,8 @@ pub(super) fn report(load: &Load) -> String {
     parts.join("\n\n")
 }
 
-/// Returns what stays in the terminal when the node is lost. The processes that lead in any order
-/// come last, so that they fit on a small screen together with the summary.
+/// Returns the report that stays in the terminal after the node is lost. The summary and the top
+/// processes of each sort order come last, so that both stay visible on a small screen.
 pub(super) fn last_report(load: &Load) -> String {
     let leading = Sort::ALL.map(|sort| processes(&[load], sort).rows);
     let leading = leading.iter().flat_map(|rows| rows.iter().take(LEADING));

@@ -60,13 +60,13 @@ pub(super) struct Sample {
     pub(super) load: Load,
     /// When it arrived, in the user's time zone.
     pub(super) time: DateTime,
-    /// The moment from which the next one is overdue.
+    /// The time at which the next sample is overdue.
     pub(super) overdue: Instant,
 }
 
 pub(super) enum Update {
     Sample(Box<Sample>),
-    /// A node, and whether it is silent now.
+    /// The name of a node, and whether it has stopped answering (`true`) or answers again.
     Silence(String, bool),
     /// `None` if the process has exited.
     Process(Opened, Option<Box<ProcessInfo>>),
@@ -154,7 +154,8 @@ impl View {
 
     fn select(&mut self, rows: isize) {
         let count = match self.page {
-            // At 80 columns a long line takes several rows.
+            // Count screen rows rather than lines, because long lines wrap. Assume a width of 80
+            // columns.
             Page::Account => self.accounts().lines().map(|it| 1 + it.len() / 80).sum(),
             _ => self.listing().rows.len(),
         };
@@ -224,7 +225,8 @@ impl View {
         let style = |is_bad| if is_bad { BAD } else { Style::new() };
         let text = aligned(&rows);
         let mut lines: Vec<_> = text.lines().zip(are_bad).collect();
-        // A large cluster has more lines than there is room for.
+        // Put the nodes with problems first, because the lines of a large cluster do not all fit on
+        // the screen.
         lines.sort_by_key(|(_, is_bad)| !is_bad);
         let styled = |(line, is_bad): (&str, bool)| Line::styled(line.to_owned(), style(is_bad));
         lines.into_iter().map(styled).collect()
@@ -313,7 +315,8 @@ impl Screen for View {
         let summary = self.summary();
         let most = (frame.area().height / 3).max(6);
         let height = u16::try_from(summary.len()).map_or(most, |lines| lines.min(most));
-        // The summary of several nodes has the warnings, but the page of the accounts lacks it.
+        // Show a warning about outdated figures in the first row. With `--all`, do so only on the
+        // account page, because the other pages show the summary, which has those warnings.
         let warning = self.warning();
         let warning = warning.filter(|_| !self.is_for_all || self.page == Page::Account);
         let rows = [warning.is_some().into(), height, 1].map(Length);
@@ -322,7 +325,8 @@ impl Screen for View {
         frame.render_widget(warning, first);
         frame.render_widget(key_bar(&KEYS), bottom);
         if self.page == Page::Account {
-            // It has the figures of the summary, and needs its room.
+            // Draw the account over the area of the summary too. The account contains the same
+            // figures, and needs the space.
             let scroll = (u16::try_from(self.selected).unwrap_or(u16::MAX), 0);
             let accounts = Paragraph::new(self.accounts()).scroll(scroll);
             let accounts = accounts.wrap(Wrap { trim: false });
