@@ -10,7 +10,8 @@
 //! beamlink = { path = "../beamlink", default-features = false }
 //! ```
 //!
-// `beamlink-node` has the same page. The file is a symbolic link, which cargo packs as a copy.
+// `beamlink-node` includes the same overview. The file is a symbolic link, which `cargo package`
+// replaces with a copy.
 #![doc = include_str!("overview.rustdoc")]
 //!
 //! # What `beamlink-node` lacks

@@ -1,6 +1,7 @@
 //! The `beamlink` command.
 
-// These macros panic if stdout or stderr is full or closed: `cli::console` is the way to write.
+// Forbid `println!`, `eprintln!` and the like, because they panic if stdout or stderr is full or
+// closed. Write through `cli::console` instead.
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
 mod cli;

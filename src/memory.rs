@@ -15,7 +15,8 @@ mod allocator {
     static ALLOCATOR: Jemalloc = Jemalloc;
 
     pub(super) fn release_in_background() {
-        // Without the thread, unused memory is given back only while other memory is allocated.
+        // Start jemalloc's background thread. Without it, jemalloc returns unused memory to the
+        // system only while the program allocates other memory.
         if let Err(error) = background_thread::write(true) {
             tracing::debug!(%error, "unused memory will be released late");
         }
@@ -49,7 +50,8 @@ pub(crate) fn save_address_space() {
 /// variables before `main`, and changing a setting later needs unsafe code.
 fn restart_with(variable: &str, value: &str) {
     if let (None, Ok(program)) = (env::var_os(variable), env::current_exe()) {
-        // It returns only if it fails, and the command then runs with the usual setting.
+        // `exec` returns only if it fails. Ignore that error, and continue with the allocator's
+        // default setting.
         let _ = Command::new(program)
             .args(env::args_os().skip(1))
             .env(variable, value)

@@ -335,7 +335,8 @@ impl Sources<'_> {
     fn edges(&self, findings: &[Finding]) -> Vec<Edge> {
         let mut up: BTreeSet<&NodeName> = self.up().collect();
         if self.observer.runtime().is_hidden() {
-            // All our connections are hidden, so the answers of the peers say who is visible.
+            // This node is hidden, so all its connections are hidden and do not show which peers
+            // are visible. Count a peer as visible if it has answered, or if another peer lists it.
             let is_visible = |name: &&NodeName| {
                 let mut answers = self.facts.iter();
                 answers.any(|(node, facts)| node == name || facts.nodes.contains(name))
@@ -355,7 +356,9 @@ impl Sources<'_> {
         };
         let mut edges = Vec::new();
         for (at, from) in up.iter().enumerate() {
-            // We would not be connected if we did not list each other, unless we hide.
+            // Mark our own connection as listed by both sides without checking the answers.
+            // Connected nodes always list each other, except that a hidden node is not in
+            // `Node.list()`.
             edges.push(Edge::new(own, from, Some(true), Some(true)));
             for to in &up[at + 1..] {
                 edges.push(Edge::new(from, to, lists(from, to), lists(to, from)));
@@ -368,7 +371,9 @@ impl Sources<'_> {
                 continue;
             }
             edges.push(Edge::new(own, &view.node, Some(false), None));
-            // The peers rightly drop a node that has stopped, but they miss one that is cut off.
+            // Show an edge from a peer to this disconnected node only if the peer still lists it,
+            // or if the node is cut off by a partition. If it has merely stopped, the peers were
+            // right to drop it, and no connection is missing.
             let is_cut_off = is_partitioned(&view.node, findings);
             edges.extend(up.iter().filter_map(|from| {
                 let is_listed = lists(from, &view.node)?;

@@ -17,13 +17,14 @@ const STUCK: Duration = Duration::from_secs(5);
 /// Whether a member of the cluster lists this node. Other guests and remote shells do not count.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Listing {
-    /// A member has it in `Node.list()`, or in `Node.list(:hidden)` if it was started as hidden.
+    /// A member has this node in `Node.list()`, or in `Node.list(:hidden)` if it was started as
+    /// hidden.
     Listed,
-    /// It was started as a visible node, and is hidden for this reason.
+    /// This node was started as visible, but is hidden for the given reason.
     Hidden(String),
-    /// It has not joined, for this reason.
+    /// This node has not joined yet, for the given reason.
     Waiting(String),
-    /// It has found no member, or has lost all of them.
+    /// This node has found no member, or has lost all of them.
     Alone,
 }
 

@@ -2,6 +2,9 @@
 //!
 //! The node learns of joins and losses by itself. Most findings, and the leaders of stores, come from the answers of peers, which
 //! are asked only while somebody looks. If one of them has changed while nobody looked, the entry says in which time that was.
+//!
+//! A *look* is an update with the peers' answers, which happens only while an HTTP client requests
+//! the cluster.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::{Duration, Instant};
@@ -125,13 +128,16 @@ impl History {
         self.looked = now;
         self.compare(now, found, Source::Peers, earliest);
         for (store, leaders) in leaders {
-            // While a leader is elected, there is none.
+            // Skip a store that has no leader, as during an election. Its previous leader stays
+            // recorded, to be compared with the next one.
             if leaders.is_empty() {
                 continue;
             }
             let before = self.leaders.insert(store.clone(), leaders.clone());
             if let Some(before) = before.filter(|before| *before != leaders) {
-                // An election follows the loss of the leader at once.
+                // If the leader changed while no client was watching, date the change to the loss
+                // of the previous leader, if that was recorded. An election follows such a loss at
+                // once.
                 let loss = earliest.and_then(|earliest| self.loss_of(&before, earliest));
                 let at = loss.unwrap_or(now);
                 let earliest = earliest.filter(|_| loss.is_none());
@@ -160,7 +166,9 @@ impl History {
     ) {
         let before = std::mem::take(&mut self.findings);
         for (old, by) in before {
-            // Without its peers, the node cannot know whether something that they reported is solved.
+            // Keep a finding open if it was found again. Also keep one that came from the peers'
+            // answers if this check did not ask them, because the node alone cannot tell whether it
+            // is solved.
             let is_open = found.iter().any(|new| new.is_same(&old));
             if is_open || (source, by) == (Source::Own, Source::Peers) {
                 self.findings.push((old, by));

@@ -90,7 +90,8 @@ pub(super) async fn events(
     feed.wake.notify_one();
     let events = stream::unfold((latest, slot), async |(mut latest, slot)| {
         latest.changed().await.ok()?;
-        // The client has taken everything before this.
+        // The stream is polled again only after the client has accepted the earlier events. Record
+        // that as progress, so that this connection is not the first to be closed at the limit.
         slot.progress();
         let json = latest.borrow_and_update().clone();
         let event = [&b"event: cluster\ndata: "[..], &json, b"\n\n"].concat();

@@ -72,7 +72,8 @@ impl Members {
             let came = self.0[*node].came;
             let successor = new.iter().position(|(other, since)| {
                 let apart = at.max(since).duration_since(*at.min(since));
-                // Nodes that came together are members of one deployment.
+                // A successor must have joined well after the lost node did. Nodes that joined at
+                // about the same time belong to one deployment, and do not replace each other.
                 let is_later = since.saturating_duration_since(came) > REPLACED;
                 is_later && apart <= REPLACED && application(other) == application(node)
             });

@@ -94,7 +94,7 @@ type OfPeer = fn(&PeerUsage) -> u64;
 
 fn distribution(page: &mut Exposition, own: &str, peers: &[PeerUsage]) {
     const METRICS: [(&str, &str, OfPeer); 7] = [
-        // `up=3` of `pending=1`, `up_pending=2` and `up=3`.
+        // The state is always 3 (`up`), because `peers` contains only established connections.
         (
             "node_state",
             "The current state of the distribution link: pending=1, up_pending=2, up=3.",
@@ -169,7 +169,8 @@ fn gossip(page: &mut Exposition, observer: &Observer, overview: Option<&Overview
     page.metric(name, Kind::Counter, help);
     let totals = observer.datagrams();
     let mut sources: Vec<&SourceView> = overview.iter().flat_map(|all| &all.sources).collect();
-    // Senders of valid heartbeats first, so that forged addresses do not displace them.
+    // Only the first `SOURCES` addresses get their own metrics. Sort the senders of valid
+    // heartbeats first, so that forged addresses cannot displace them.
     sources.sort_by_key(|source| {
         let heartbeats = source.tally.of(VerdictKind::Heartbeat);
         let trusted = heartbeats > 0 || source.tally.of(VerdictKind::OwnEcho) > 0;

@@ -47,7 +47,8 @@ pub(crate) struct Limits {
 
 impl Default for Limits {
     fn default() -> Limits {
-        // Peers and EPMD need files too.
+        // Let HTTP clients use at most an eighth of the file descriptors, because the connections
+        // to peers and EPMD need descriptors too.
         let files = getrlimit(Resource::Nofile).current;
         let share = files.map_or(usize::MAX, |files| {
             usize::try_from(files / 8).unwrap_or(usize::MAX)

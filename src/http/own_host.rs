@@ -49,7 +49,8 @@ impl OwnHost {
     fn has(&self, host: &Authority) -> bool {
         let host = host.host().trim_end_matches('.').to_ascii_lowercase();
         let address = host.trim_start_matches('[').trim_end_matches(']');
-        // An address is not looked up, so nobody can rebind it.
+        // Accept any IP address. DNS rebinding needs a name, and a browser does not look up an
+        // address.
         address.parse::<IpAddr>().is_ok()
             || host.ends_with(".localhost")
             || self.names.contains(&host)

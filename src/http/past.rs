@@ -66,7 +66,8 @@ impl Past {
 
     fn note(&self, event: Event) {
         let now = Instant::now();
-        // To a hidden node every peer is hidden.
+        // Hidden peers are left out of the history. If this node is hidden itself, all its
+        // connections are hidden, so leave out only shells and one-shot commands in that case.
         let hides = self.observer.runtime().is_hidden();
         let known = &mut *self.lock();
         match event {

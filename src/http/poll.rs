@@ -75,7 +75,8 @@ impl Poll {
         let is_fresh = self.is_recent(&self.0.answered, PERIOD + LATE);
         self.0.wake.notify_one();
         if !is_fresh {
-            // Each question has a time limit, so this ends.
+            // Wait for the next round of answers. This needs no timeout, because each request to a
+            // peer has its own.
             let _ = latest.changed().await;
         }
         latest.borrow().clone()
@@ -98,7 +99,8 @@ impl Poll {
             changes.mark_unchanged();
             tokio::select! {
                 () = tokio::time::sleep(PERIOD) => {}
-                // A node has come or gone. If many do, they are asked together.
+                // Ask again early if a node has connected or disconnected. Pause briefly first, so
+                // that one round covers many such changes.
                 _ = changes.changed() => tokio::time::sleep(PERIOD / 10).await,
             }
         }

@@ -61,7 +61,8 @@ impl HttpServer {
                     _ = end => {}
                 }
             });
-            // Answers that are being sent are cut off.
+            // Shut down without waiting for open connections. This cuts off any response that is
+            // still being sent.
             runtime.shutdown_background();
         };
         let thread = std::thread::Builder::new()
@@ -84,7 +85,7 @@ impl Drop for HttpServer {
     fn drop(&mut self) {
         self.ended.take();
         if let Some(thread) = self.thread.take() {
-            // The panic hook has already reported a panic in it.
+            // Ignore a panic of the thread, because the panic hook has already reported it.
             let _ = thread.join();
         }
     }
@@ -130,7 +131,8 @@ async fn accept_all(listener: StdListener, view: View, limits: Limits) -> io::Er
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
         }
-        // Lets a request that has arrived be read before later connections can take its slot.
+        // Yield, so that the new connection's task can read a request that has already arrived.
+        // Otherwise a burst of later connections could evict it first.
         tokio::task::yield_now().await;
     }
 }
@@ -179,7 +181,7 @@ const OTHER_HOST: &str = "this server listens on loopback and shows its cluster 
     or let a proxy send \"Host: localhost\"\n";
 
 async fn answer(site: Site, request: hyper::Request<Incoming>) -> Result<Response, Infallible> {
-    // No route takes a body.
+    // Reject a request that has a body, and close its connection. No route accepts a body.
     let has_body = request.headers().contains_key(header::TRANSFER_ENCODING)
         || request
             .headers()

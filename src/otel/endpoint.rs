@@ -52,7 +52,8 @@ impl FromStr for Endpoint {
         }
         Ok(Endpoint {
             host: authority.host().to_owned(),
-            // That of http, as in every URL; 4318 must be said.
+            // Default to port 80, as for any `http` URL. OTLP's usual port 4318 must be given
+            // explicitly.
             port: authority.port_u16().unwrap_or(80),
             path: uri.path().trim_end_matches('/').to_owned(),
         })

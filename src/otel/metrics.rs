@@ -37,7 +37,7 @@ impl Metrics {
     /// Exports at each interval until `end`, and once more then.
     pub(super) async fn run(self, mut end: oneshot::Receiver<()>) {
         let mut interval = tokio::time::interval(self.every);
-        // One that was late is not made up for.
+        // If an export is late, do not catch up with a burst of exports.
         interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let up = self.view.observer.runtime().uptime();
         let start = nanos(SystemTime::now().checked_sub(up).unwrap_or(UNIX_EPOCH));
@@ -60,7 +60,7 @@ impl Metrics {
         let now = nanos(SystemTime::now());
         let span = Span { start, now };
         let request = self.request(read.into_iter().map(|metric| metric_of(metric, span)));
-        // The sender logs failures.
+        // Ignore the error, because `Sender::post` logs failures itself.
         let _ = self.sender.post("/v1/metrics", &request).await;
     }
 

@@ -71,7 +71,8 @@ impl Export {
                     let _ = tokio::time::timeout(LAST_WORDS, told).await;
                 }
             });
-            // What is under way ends with it.
+            // Shut down without waiting any longer. This cancels any export that is still in
+            // progress.
             runtime.shutdown_background();
         };
         let thread = std::thread::Builder::new()
@@ -136,7 +137,7 @@ impl Drop for Export {
             let _ = ended.send(told);
         }
         if let Some(thread) = self.thread.take() {
-            // The panic hook has already reported a panic in it.
+            // Ignore a panic of the thread, because the panic hook has already reported it.
             let _ = thread.join();
         }
     }

@@ -76,7 +76,8 @@ impl Sender {
         let stream = http_client::connect(host, *port).await?;
         let mut request = Request::new(body);
         *request.method_mut() = Method::POST;
-        // Host and port come from a URL, the paths are ours and the URL's.
+        // Parsing the URI and the `Host` header below should not fail. The host, the port and
+        // `base` come from a valid URL, and `path` is one of our constants.
         if let Ok(uri) = format!("{base}{path}").parse() {
             *request.uri_mut() = uri;
         }
