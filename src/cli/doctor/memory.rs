@@ -6,14 +6,18 @@ use std::time::{Duration, Instant};
 use beamlink::NodeName;
 use beamlink::doctor::{Report, Sources};
 
-/// How long a member is missed. A deployment replaces nodes, and their names do not return.
+/// How long a member is remembered after its last answer. Until then, `--watch` reports it as
+/// missing. It is forgotten afterwards, because a deployment replaces nodes, and their names do not
+/// return.
 const KEPT: Duration = Duration::from_secs(600);
 
 #[derive(Default)]
 pub(super) struct Memory {
-    /// Each member with its port, if EPMD does not know it, and the time of its last answer.
+    /// The members that have answered. Each has the port that was given for it, if it is reached
+    /// without EPMD, and the time of its last answer.
     members: BTreeMap<NodeName, (Option<u16>, Instant)>,
-    /// Those that may belong to another cluster.
+    /// The nodes of the last round that may belong to another cluster, because no connection,
+    /// configuration or store ties them to the members.
     untied: Vec<NodeName>,
 }
 

@@ -113,7 +113,9 @@ async fn watch(settings: &Examine, args: &DoctorArgs) -> Exit {
         tokio::select! {
             mut report = settings.doctor.round_with(&sources) => {
                 memory.note(&report);
-                // To try others in each round would fill the logs of the nodes.
+                // Only add to the findings where our cookie came from. Unlike a single run,
+                // `--watch` tries no other cookies, because the failed handshakes of each round
+                // would fill the logs of the nodes.
                 let doctor = &settings.doctor;
                 name_cookie(&mut report.findings, &doctor.cookie, &doctor.cookies);
                 let (found, printed) = show(report, settings, args);
@@ -131,7 +133,8 @@ async fn watch(settings: &Examine, args: &DoctorArgs) -> Exit {
     }
 }
 
-/// Appends `flags` to the commands below a finding, and to those for a store in its remedy.
+/// Appends `flags` to the commands that `finding` suggests: to each `beamlink` command in its
+/// evidence, and to each `beamlink events` or `beamlink validate` command in its remedy.
 fn add_flags(finding: &mut Finding, flags: &str) {
     let add = |text: &str, separator: &str, starts: &[&str]| {
         let part = |part: &str| match starts.iter().any(|start| part.starts_with(start)) {
@@ -180,7 +183,8 @@ fn show(mut report: Report, settings: &Examine, args: &DoctorArgs) -> (Exit, io:
         let terminal = Terminal::of_stdout();
         let shown: &[Section] = match conclusion {
             _ if args.verbose || !args.only.is_empty() => &settings.doctor.sections,
-            // The table is all that is known of stores that cannot be judged.
+            // Also show the table of the stores. The doctor could not judge them, so the table is
+            // the only information about them.
             Conclusion::Incomplete => &[Section::Whole, Section::ExEsdb],
             _ => &[Section::Whole],
         };
@@ -200,11 +204,12 @@ fn show(mut report: Report, settings: &Examine, args: &DoctorArgs) -> (Exit, io:
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Conclusion {
     Healthy,
-    /// Nothing is wrong, but there is only one node, which wants no other.
+    /// No fault was found, but the cluster has only one node, which is connected to no other.
     Alone,
     /// Nothing is wrong so far, but a store is not complete yet.
     Starting,
-    /// Nothing is wrong in what was examined, but the stores were not.
+    /// No fault was found, but the stores were not examined, because their version is not
+    /// supported.
     Incomplete,
     Faults,
     CouldNotLook,
@@ -231,7 +236,8 @@ impl Conclusion {
 
     fn name(self) -> &'static str {
         match self {
-            // Programs compare the verdict, so a field of its own says that the node is alone.
+            // A single node is reported as "healthy", because programs compare this string. A
+            // separate field of the JSON says that the node is alone.
             Conclusion::Healthy | Conclusion::Alone => "healthy",
             Conclusion::Starting => "starting",
             Conclusion::Incomplete => "incomplete",

@@ -29,8 +29,9 @@ const ALARMS: [&str; 5] = [
     "DOES NOT RECEIVE ITS OWN DATAGRAMS",
 ];
 
-/// Returns the report in the form for `terminal`, or as plain text if there is none. It has the
-/// tables of the sections in `shown`, and `precaution` above the findings.
+/// Returns the report formatted for `terminal`, or as plain text if that is `None`. Only the
+/// sections in `shown` get their tables. `precaution` is advice to follow before any remedy, such
+/// as to save the replicas of a store, and is printed above the findings.
 pub(super) fn report(
     report: &Report,
     precaution: Option<String>,
@@ -97,7 +98,7 @@ pub(super) fn report(
     }
 }
 
-/// Returns the command that inspects the BEAMs that answered, if any did.
+/// Returns a `beamlink inspect` command for the BEAMs that answered, or `None` if none did.
 fn inspect_command(report: &Report, settings: &Examine) -> Option<String> {
     let is_beam = |it: &&Examined| it.facts.as_ref().is_some_and(|facts| facts.is_beam());
     let beams: Vec<_> = report
@@ -108,7 +109,8 @@ fn inspect_command(report: &Report, settings: &Examine) -> Option<String> {
         .collect();
     let named = settings.named.iter().find(|it| beams.contains(&&it.node));
     let node = named.map_or(beams.first()?.to_string(), ToString::to_string);
-    // `--all` would not know the ports of single nodes.
+    // Suggest `--all` only if the user gave no node with a port of its own, because `--all` would
+    // not know the ports of the other nodes.
     let reaches_all = settings.named.iter().all(|it| it.port.is_none());
     let all = if beams.len() > 1 && reaches_all {
         " --all"
@@ -336,7 +338,9 @@ fn stores(report: &Report) -> String {
             lines.push(row(&[node.node.as_str(), "-", "-", "-", swarm]));
         }
         for store in &stores.stores {
-            // ra still names the last leader when that has lost its majority.
+            // Show the leader that this node names only if the node's side really has that leader.
+            // Otherwise show NONE: ra, the Raft library, still names the last leader after that
+            // leader has lost its majority.
             let sides = judgements.get(&*store.id).map(|it| &it.sides);
             let mut sides = sides.into_iter().flatten();
             let own = sides.find(|side| side.nodes.contains(&node.node));
@@ -364,7 +368,8 @@ fn stores(report: &Report) -> String {
     }
 }
 
-/// Counts the examined nodes, without the names under which another of them has answered.
+/// Counts the examined nodes. A name does not count if it is only an alias, which means that
+/// another examined node answered when that name was dialled.
 fn distinct_nodes(report: &Report) -> usize {
     let is_alias = |node: &&Examined| match &node.reach.stopped {
         Some((_, Obstacle::Handshake(HandshakeError::WrongName { got, .. }))) => {
