@@ -81,13 +81,16 @@ async fn on_store(
     {
         let note = format!("{node} has just started: waiting for it to meet other nodes");
         console::note(foreign::line(&note));
-        // With a time limit, the request waits, and fails with the cause.
+        // Without `--timeout`, wait here: `Store::open` waits for a node that has just started.
+        // With `--timeout`, leave the waiting to the request, which then fails with an error that
+        // names the cause.
         if visit.timeout.is_none() {
             store = Store::open(visitor, &name).await?;
         }
     }
     if let Some(limit) = visit.timeout {
-        // The store gives up first, because its error names the cause.
+        // Give the store 3/4 of `--timeout`, so that it times out before the command does. Its
+        // error names the cause, and that of the command does not.
         store = store.with_timeout(limit * 3 / 4);
     }
     if action.uses_leader() {

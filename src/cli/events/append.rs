@@ -141,7 +141,7 @@ impl Action for Append {
 }
 
 impl Append {
-    /// Returns the event of the command line, if it has one.
+    /// Returns the event that the arguments describe, or `None` if the events come from stdin.
     fn event(&self, pids: &Pids) -> Result<Option<NewEvent>, Failure> {
         let Some(event_type) = &self.event_type else {
             return Ok(None);
@@ -153,7 +153,9 @@ impl Append {
     }
 
     async fn append_all(&self, store: &Store, event: Option<NewEvent>) -> Result<Answer, Failure> {
-        // An append with an exact version succeeds if the same events are in that place already.
+        // Read the stream's version first, so that we can tell stored events from those that were
+        // present already. An append with an exact version also succeeds if the stream has the same
+        // events at that version.
         let existing = match self.expect {
             Expected::NoStream | Expected::Version(_) => store.version(&self.stream).await,
             _ => Ok(None),
@@ -184,7 +186,8 @@ impl Append {
         existing: Option<u64>,
     ) -> Result<Option<u64>, Failure> {
         let ((sender, mut lines), merge) = (mpsc::channel(BATCH), self.merge);
-        // The lines that are read and not yet stored have at most the weight of one large line.
+        // The semaphore limits the memory of the lines that are read but not yet stored. Each line
+        // takes as many permits as its `weight`, and the total is the limit for a single line.
         let (room, tokio) = (Arc::new(Semaphore::new(limits::text())), Handle::current());
         let reading = tokio::task::spawn_blocking(move || {
             input::read(io::stdin().lock(), merge, &mut |number, line| {
@@ -221,7 +224,8 @@ impl Append {
         let last_line = lines.last().map_or(0, |(number, _)| *number);
         let events: Vec<NewEvent> = lines.into_iter().map(|(_, event)| event).collect();
         self.pending.replace((events.clone(), last_line));
-        // The store gives up before the command does, because its error names the version.
+        // Give the store 3/4 of the remaining time, so that it times out before the command does.
+        // Its error names the version of the stream, and that of the command does not.
         let left = self
             .limit
             .get()

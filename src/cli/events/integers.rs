@@ -21,7 +21,8 @@ pub(super) fn quoted(json: &str) -> (String, usize) {
         let (token, after) = rest.split_at(token_length(rest));
         terms += match token.as_bytes() {
             [b'{'] => OBJECT,
-            // The `[]` at the end of a list counts, as it does in a message.
+            // A list counts as two terms, itself and the `[]` that ends it. The terms of a message
+            // from a node are counted in the same way.
             [b'['] => 2,
             [b'"' | b'-' | b'0'..=b'9' | b't' | b'f' | b'n', ..] => 1,
             _ => 0,
@@ -31,7 +32,8 @@ pub(super) fn quoted(json: &str) -> (String, usize) {
             && digits.bytes().all(|byte| byte.is_ascii_digit())
             && token.parse::<i64>().is_err()
             && token.parse::<u64>().is_err();
-        // A number in the place of a key is an error, and must stay one.
+        // Do not quote a number that is followed by `:`. A number is invalid as the key of an
+        // object, and quotes would make it valid.
         if is_large && !after.trim_start().starts_with(':') {
             quoted.extend(["\"", &MARK, token, "\""]);
         } else {

@@ -99,7 +99,8 @@ fn put(line: &mut Value, key: &str, payload: &Payload) {
 }
 
 fn put_etf(line: &mut Value, key: &str, term: &Term) {
-    // A term that came from a node can be encoded. An empty field would be refused by `take_etf`.
+    // Encoding does not fail for a term that came from a node. If it did, the field would be empty,
+    // and `take_etf` would refuse the line when it is read back.
     let bytes = term.to_external().unwrap_or_default();
     line[format!("{key}_etf")] = BASE64.encode(&bytes).into();
 }
@@ -196,7 +197,8 @@ pub(super) fn parse(text: &str) -> Result<Line, String> {
         if error.to_string().starts_with("recursion limit") {
             return format!("it is nested deeper than the limit of {DEEPEST} levels");
         }
-        // Quoting has moved the columns.
+        // Parse the original text again to get the column of the error. The columns in `quoted` are
+        // shifted by the quotes and marks around large integers.
         let column = serde_json::from_str::<Map<_, _>>(text)
             .err()
             .unwrap_or(error)
@@ -271,7 +273,8 @@ fn take(line: &mut Fields, key: &str) -> Result<Payload, String> {
         return Ok(Payload::from(term).with_content_type_term(content_type));
     };
     let payload = Payload::from(term).with_content_type_term(content_type);
-    // The payload is converted to JSON for this comparison, and if its outcome is unknown.
+    // Check that the payload also fits the limit as JSON. It is converted to JSON for the
+    // comparison below, and again to print it if the outcome of the append is unknown.
     line.json_terms += terms(&payload);
     check_terms(line.json_terms)?;
     if value.is_some_and(|value| !shows(&value, &payload)) {
@@ -288,7 +291,8 @@ fn take_etf(line: &mut Fields, key: &str) -> Result<Option<Term>, String> {
     let invalid = || format!("{key:?} is not a term in Base64");
     let bytes = BASE64.decode(base64.as_bytes()).map_err(|_| invalid())?;
     let terms = match bytes[..] {
-        // Each byte that a compressed term expands to can be a term.
+        // A compressed term cannot be counted before it is inflated. Take its inflated size as the
+        // count, because each byte can be a term.
         [_, COMPRESSED, a, b, c, d, ..] => u32::from_be_bytes([a, b, c, d]).into(),
         _ => count(bytes.get(1..).unwrap_or_default()).map_err(|_| invalid())?,
     };

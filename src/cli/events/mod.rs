@@ -60,7 +60,8 @@ enum Subcommand {
     Compare(With<backup::Compare>),
 }
 
-// The arguments of one command, and those that all have. clap would show a doc comment as help.
+// Combines the arguments of one subcommand (`A`) with those that all subcommands share. This is not
+// a doc comment, because clap would show that as help.
 #[derive(clap::Args)]
 struct With<A: clap::Args> {
     #[command(flatten)]

@@ -12,7 +12,8 @@ use crate::cli::visit::Failure;
 /// Returns `None` if the file does not exist.
 pub(super) fn load(path: &Path) -> Result<Option<Position>, Failure> {
     let read = || {
-        // A device or a link in this place would be replaced by `save`.
+        // Accept only a regular file, because `save` renames a new file to this path, which would
+        // replace a device or a symbolic link.
         if !fs::symlink_metadata(path)?.is_file() {
             return Err(io::Error::other("it is not a regular file"));
         }

@@ -7,8 +7,9 @@ use crate::cli::exit::Exit;
 use crate::cli::settings::{Events, Visit};
 use crate::cli::visit::{Failure, arrive, search};
 
-/// Connects to the node that is given, to `ex_esdb` on this host, or to the first node of the
-/// cluster that knows the store. Returns the settings of that visit, too.
+/// Connects to the node that the user has named. If there is none, it connects to `ex_esdb` on this
+/// host, or else to the first node of the cluster that knows the store. Returns the connection and
+/// the settings that were used for it.
 pub(super) async fn connect(settings: &Events) -> Result<(Visitor, Visit), Failure> {
     let mut failure = match arrive(&settings.visit).await {
         Ok(visitor) => return Ok((visitor, settings.visit.clone())),

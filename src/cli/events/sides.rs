@@ -11,7 +11,8 @@ use crate::cli::{console, foreign};
 pub(super) fn check(store: &Store, peer: &NodeName, is_named: bool) -> Result<(), Failure> {
     let (name, health) = (store.name(), store.last_health());
     let has_majority = |side: &&Side| side.nodes.len() * 2 > health.members.len();
-    // Without such a side, the command fails with the reason.
+    // If no side has a majority, report nothing here. The command's own request will fail with an
+    // error that gives the reason.
     let Some(used) = health.sides.iter().find(has_majority) else {
         return Ok(());
     };

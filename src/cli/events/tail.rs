@@ -64,7 +64,8 @@ impl Reader {
         };
         match self.events.previous_position() {
             position if position.next(stream) == *version => position,
-            // The subscription was replaced after Ctrl+Z.
+            // After Ctrl+Z the subscription is a new one, which did not deliver the unprinted event
+            // and cannot step back over it. Set the stream's version by hand.
             position => position.with(stream, *version),
         }
     }
@@ -138,7 +139,8 @@ impl Tail {
         let mut left = self.follow.begin(None).unwrap_or(u64::MAX);
         let (mut later_visit, mut printing, mut saved) = (None, None, Instant::now());
         while left > 0 {
-            // The event that is being printed is kept outside of this future, which Ctrl+Z drops.
+            // `step` waits for an event and prints it. Ctrl+Z drops `step`, so an unfinished print
+            // is kept outside of it, in `printing`, and the next `step` resumes it.
             let step = async {
                 let printing = match &mut printing {
                     Some(printing) => printing,
