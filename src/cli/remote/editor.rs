@@ -94,10 +94,11 @@ impl Terminal {
         let is_answer = Arc::new(AtomicBool::new(false));
         let answer = is_answer.clone();
         thread::spawn(move || edit(editor, history.as_ref(), &asked, &answer, typed));
-        // The printer may wait until the next line is typed. Nothing else may wait for it.
+        // Print on a separate thread, because rustyline's printer may block until the next line is
+        // typed, and nothing else must be held up by that.
         thread::spawn(move || {
             for (text, printed) in texts {
-                // Without a terminal, the session ends.
+                // Ignore a failed write. If the terminal is gone, the session ends anyway.
                 let _ = text.write(|part| printer.print(part.to_owned()));
                 printed();
             }
@@ -116,13 +117,14 @@ impl Terminal {
         self.is_secret.store(question.is_secret, Ordering::Relaxed);
         self.is_answer
             .store(question.is_answer(), Ordering::Relaxed);
-        // The thread ends with the process.
+        // The result can be ignored, because the editor's thread runs until the process exits.
         let _ = self.questions.send(question);
     }
 
     /// Asks for another line than the one that is being typed.
     pub(super) fn ask_instead(&self, question: Question) {
-        // What is typed already stays secret.
+        // These flags are only turned on here, never off. If the user has begun to type a password,
+        // it must stay hidden and out of the history.
         self.is_secret
             .fetch_or(question.is_secret, Ordering::Relaxed);
         self.is_answer
@@ -138,7 +140,7 @@ impl Terminal {
     /// Restores the terminal if a line is being typed.
     pub(super) fn restore(&self) {
         let _ = tcsetattr(io::stdin(), OptionalActions::Now, &self.before);
-        // Pasted text is no longer marked.
+        // Turn off the terminal's bracketed paste mode, which the editor has turned on.
         console::print_bytes(b"\x1b[?2004l\r\n");
     }
 }
@@ -151,7 +153,7 @@ fn edit(
     typed: impl Fn(Input),
 ) {
     if let Some(file) = history {
-        // There is none before the first session.
+        // Ignore the error, because the history file does not exist before the first session.
         let _ = editor.load_history(file);
     }
     let mut is_private = false;
@@ -161,28 +163,32 @@ fn edit(
         ..
     } in questions
     {
-        // The editor draws its line again and again, so it gets only the last one.
+        // Give the editor only the last line of the prompt, because it redraws its prompt again and
+        // again. Print the lines before that once, here.
         let (above, prompt) = prompt.split_at(prompt.rfind('\n').map_or(0, |end| end + 1));
         console::print_bytes(above.as_bytes());
         let prompt = (text::plain(prompt), prompt);
         typed(match editor.readline(&prompt) {
             Ok(mut line) => {
-                // The other lines of an expression are indented.
+                // A leading space keeps an expression out of the history. Only its first line
+                // decides that, because in later lines a leading space is indentation.
                 if !is_continued {
                     is_private = line.starts_with(' ');
                 }
                 let is_kept = !is_private && !is_answer.load(Ordering::Relaxed);
                 if is_kept && editor.add_history_entry(&line).unwrap_or_default() {
-                    // The line counts also if it cannot be kept.
+                    // Ignore the error: the line is used even if the history file cannot be
+                    // written.
                     let _ = history.map(|file| editor.append_history(file));
                 }
-                // Pasted lines often end with a newline, and Enter is one more.
+                // End the input with exactly one newline. Pasted lines often end with a newline,
+                // and pressing Enter would add a second one.
                 line.truncate(line.trim_end_matches('\n').len());
                 line.push('\n');
                 Input::Lines(line)
             }
             Err(ReadlineError::Interrupted) => Input::Interrupted,
-            // Ctrl+D, or the terminal is gone.
+            // Any other error ends the input: the user has pressed Ctrl+D, or the terminal is gone.
             Err(_) => Input::End,
         });
     }
@@ -241,7 +247,8 @@ fn candidates(completion: Completion) -> Vec<Pair> {
     };
     if !insert.is_empty() {
         let shown = foreign::line(&insert).into_owned();
-        // Only plain text gets into the line. A file name may have an escape sequence in it.
+        // Insert the completion only if it has no control characters. It may be a file name, which
+        // can contain an escape sequence.
         let inserted = if shown == insert {
             insert
         } else {

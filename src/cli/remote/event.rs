@@ -24,9 +24,9 @@ pub(super) enum Event {
     Unreadable(std::io::Error),
     /// The user has pressed Tab.
     Tab(Tab),
-    /// Stdout takes no more. Further output is discarded.
+    /// A write to stdout has failed with this error. Further output is discarded.
     Closed(std::io::Error),
-    /// The shell has gone on for too long since then.
+    /// The shell is still running `UNREAD_LIMIT` after `Closed`, so the session must end.
     Unread(std::io::Error),
 }
 

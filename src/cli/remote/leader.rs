@@ -182,7 +182,7 @@ impl Leader {
             return Vec::new();
         };
         let Some(read) = &mut request.read else {
-            // It has formatted what is to be printed.
+            // The request reads no input, so the call was made to format output. Print its result.
             return match value.as_ref().and_then(chardata::unicode) {
                 Some(text) => vec![Effect::Print(job, text)],
                 None => self.finish(job, error("put_chars"), size),
@@ -197,7 +197,8 @@ impl Leader {
                     return vec![Effect::Leave];
                 }
                 self.is_unfinished |= read.is_at_end && read.is_for_shell;
-                // The atom `eof` at the end.
+                // Put the input that the parser has not used back for the next request. At the end
+                // of the input, `rest` is the atom `eof`, which counts as an empty string.
                 let rest = chardata::unicode(rest).unwrap_or_default();
                 self.lines.insert_str(0, &rest);
                 self.finish(job, result.clone(), size)
@@ -223,7 +224,8 @@ impl Leader {
             Input::Interrupted => {
                 self.lines.clear();
                 match self.readers.pop() {
-                    // Erlang's shell has read nothing yet, so there is nothing but the line to drop.
+                    // If Erlang's shell has not read any part of an expression yet, Ctrl+C only
+                    // drops the typed line. Keep its request waiting, and send it no error.
                     Some(job) if !self.binary && self.is_at_start(job) => {
                         self.readers.push(job);
                         Vec::new()
@@ -233,7 +235,9 @@ impl Leader {
                 }
             }
             Input::End => {
-                // Erlang's scanner also continues after a comment, so its result decides.
+                // Note whether the input ends inside an expression. For IEx (`binary`), a
+                // continuation prompt shows that. Erlang's scanner also asks for more after a mere
+                // comment, so for Erlang's shell `called` decides by the scanner's result.
                 let is_inside = self
                     .wanted()
                     .is_some_and(|ask| ask.is_for_shell && ask.is_continued);
@@ -278,7 +282,8 @@ impl Leader {
             prompt: &read.prompt,
             is_secret: read.how == How::Password || !self.echo,
             is_for_shell: read.is_for_shell || self.shell.as_ref() == Some(&request.from),
-            // IEx joins the lines itself, and has another prompt then.
+            // A line continues an expression if the parser has already seen a part of it. IEx
+            // collects the lines itself, so there only its prompt, `...`, shows that.
             is_continued: match &read.how {
                 How::Until { state, .. } if *state != start() => true,
                 _ => read.prompt.starts_with("..."),

@@ -49,7 +49,7 @@ impl Command for RemoteArgs {
         export_shell(visitor, &known);
         let (peer, elixir) = (visitor.peer().clone(), !self.erlang);
         let (tell, told) = oneshot::channel();
-        // IEx links to its group leader.
+        // The group leader must trap exits, because IEx links to it.
         let options = SpawnOptions {
             trap_exit: true,
             ..SpawnOptions::default()
@@ -57,7 +57,8 @@ impl Command for RemoteArgs {
         let leader = visitor
             .runtime()
             .spawn_handle(options, async move |process| {
-                // Nobody waits for it once `--timeout` has passed.
+                // Ignore a failed send. It means that `--timeout` has passed, and the command has
+                // stopped waiting for the result.
                 let _ = tell.send(session::run(process, peer, elixir, known).await);
             });
         let end = told.await;

@@ -22,7 +22,8 @@ use crate::encoding::in_utf8;
 /// How the shells begin their first line, which a pipe does not get.
 const BANNERS: [&str; 2] = ["Interactive Elixir (", "Eshell V"];
 
-/// What the banners say about keys. Here, neither key leaves the shell.
+/// The hints in the shells' banners that are wrong here, because neither Ctrl+C nor Ctrl+G leaves
+/// the shell. They are replaced by a hint to press Ctrl+D.
 const WRONG_KEYS: [&str; 3] = [
     "press Ctrl+C to exit",
     "press Ctrl+G to abort",
@@ -82,7 +83,8 @@ impl Screen {
         }
         let Some(terminal) = &self.terminal else {
             if before.is_none() {
-                // The thread ends with the process.
+                // Ask the stdin thread for a line. The result can be ignored, because that thread
+                // runs until the process exits.
                 let _ = self.stdin.send(());
             }
             return;
@@ -125,12 +127,14 @@ impl Screen {
         );
     }
 
-    /// Prints a message of our own: on the terminal, or else to stderr.
+    /// Prints a message from beamlink itself: on the terminal if there is one, and otherwise to
+    /// stderr.
     pub(super) fn tell(&mut self, message: &str) {
         if self.terminal.is_none() {
             return console::error(message);
         }
-        // The terminal may have echoed a key, such as `^C`.
+        // Begin a new line unless the line editor is active, because the terminal may have echoed a
+        // key such as `^C` on the current line.
         let start = if self.asked.is_some() { "" } else { "\n" };
         let message = foreign::line(message);
         self.print(NO_JOB, &format!("{start}beamlink: {message}\n"));
@@ -153,7 +157,7 @@ impl Screen {
                 (false, true) => shown(text),
                 (false, false) => text::plain(text),
             };
-            // The thread ends with the process.
+            // The result can be ignored, because the stdout thread runs until the process exits.
             let _ = self.stdout.send((job, self.output(text)));
             return;
         };
@@ -164,12 +168,14 @@ impl Screen {
         if self.asked.is_some() {
             let events = self.events.clone();
             terminal.print_above(self.output(text), move || {
-                // Nobody waits for it once the session has ended.
+                // Ignore a failed send, which only means that the session has ended.
                 let _ = events.send(Event::Printed(job));
             });
             return;
         }
-        // A prompt that clears the screen would erase all that is printed above it.
+        // Remember the unfinished last line, which becomes part of the next prompt. Keep only what
+        // follows the last cursor movement: the editor redraws its prompt, and a prompt that clears
+        // the screen would erase all that is printed above it.
         match text::last_line(&text) {
             Some(line) => line.clone_into(&mut self.unfinished),
             None => self.unfinished.push_str(&text),
@@ -203,10 +209,11 @@ fn terminal(events: &Events) -> Option<Terminal> {
         return None;
     }
     let (typed, tabs) = (events.clone(), events.clone());
-    // Nobody reads them once the session has ended.
+    // Both callbacks ignore a failed send, which only means that the session has ended.
     let typed = move |input| drop(typed.send(Event::Typed(input)));
     let complete = move |tab| drop(tabs.send(Event::Tab(tab)));
-    // Without the editor, the terminal edits lines itself.
+    // If the editor cannot be opened, go on without it. Lines are then read from stdin, with only
+    // the terminal's own line editing.
     Terminal::open(history::file(), typed, complete).ok()
 }
 

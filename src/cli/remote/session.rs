@@ -41,7 +41,8 @@ pub(super) struct Session {
     has_exited: bool,
     /// Whether the user has pressed Ctrl+C since the last message of the node.
     is_interrupted: bool,
-    /// Whether the user has pressed Ctrl+D at the shell's prompt since then.
+    /// Whether the user has pressed Ctrl+D at the shell's prompt since the last message of the
+    /// node.
     wants_to_leave: bool,
     /// The process that sent the last requests, and their number.
     run: Option<(Pid, u32)>,
@@ -130,7 +131,7 @@ impl Session {
         tokio::spawn(async move {
             let running = async {
                 let (shell, mut job) = shell::start(&runtime, &peer, &own, elixir).await?;
-                // Nobody waits for events once the session is over.
+                // Ignore a failed send, which only means that the session has ended.
                 let _ = events.send(Event::Started(shell));
                 loop {
                     tokio::select! {
@@ -162,7 +163,9 @@ impl Session {
         }
     }
 
-    /// A signal is a way to leave a prompt, but it cuts an evaluation or a script short.
+    /// Returns the result of a session that `signal` has stopped. That is a success if a terminal
+    /// was at a prompt, or the shell had not started yet. It is a failure if the signal has cut
+    /// short an evaluation or piped input.
     fn signalled(&self, signal: &str) -> End {
         let what = match self.screen.is_terminal() {
             true if self.shell.is_none() || self.leader.wanted().is_some() => return Ok(()),
@@ -184,11 +187,12 @@ impl Session {
         self.screen.tell(&message);
     }
 
-    /// Notes a Ctrl+C. Ends the session if the node is silent, and has not reacted to the last one.
+    /// Records a Ctrl+C. Returns a failure that ends the session if the node is silent, and has
+    /// sent nothing since the previous Ctrl+C.
     fn repeated_interrupt(&mut self) -> Option<End> {
         let is_repeated = std::mem::replace(&mut self.is_interrupted, true);
         (is_repeated && silence::is_silent(&self.peer)).then(|| {
-            // The terminal has echoed `^C`.
+            // Begin a new line, because the terminal has echoed `^C` on the current one.
             console::print("\n");
             let message = format!(
                 "left the shell, because {} does not answer; what you have entered may still run \
@@ -203,10 +207,12 @@ impl Session {
         (self.is_interrupted, self.wants_to_leave) = (false, false);
         match received {
             Received::Message(body) => {
-                // A message that cannot be decoded is not a request.
+                // Ignore a message that cannot be decoded, because it cannot be an I/O request.
                 let message = body.term().ok()?;
                 if message.as_atom() == Some("hang_up") {
-                    // The clean-up needs this process to exit: see `shell.erl`.
+                    // End the session at once. `shell.erl` sends `hang_up` if a process waits in
+                    // `IEx.pry`, and IEx lets that process continue only after this group leader
+                    // has exited.
                     self.has_exited = true;
                     return Some(Ok(()));
                 }
@@ -239,7 +245,8 @@ impl Session {
             let count = before.map_or(1, |(_, count)| count.saturating_add(1));
             self.run = Some((from.clone(), count));
             if let (3, Some(job)) = (count % 32, &self.job) {
-                // This fails once the shell has exited.
+                // Ask the job to buffer this process's output. Ignore a failed send, which only
+                // means that the shell has exited.
                 let _ = job.send(from.clone());
             }
         }
@@ -269,7 +276,8 @@ impl Session {
         let effects = match event {
             Event::Started(shell) => {
                 self.leader.set_shell(shell.pid.clone());
-                // It is set only here.
+                // `set` cannot fail, because `known` is set only here, and the shell starts only
+                // once.
                 let _ = self.known.set(shell.pid.clone());
                 self.leader.return_binaries(shell.is_elixir);
                 self.shell = Some(shell);
@@ -332,7 +340,8 @@ impl Session {
                         self.process.demonitor(&monitor);
                     }
                     let message = Term::tuple([Term::atom("io_reply"), reply_as, reply]);
-                    // If the connection is lost, the exit of the shell says so.
+                    // Ignore a failed send. If the connection is lost, `Event::Exited` reports
+                    // that.
                     let _ = self.process.send(to, message).await;
                 }
                 Effect::Leave => return Some(Ok(())),
@@ -353,7 +362,7 @@ impl Session {
         }
         match &self.shell {
             Some(shell) => self.process.exit(&shell.pid, Term::atom("interrupt")),
-            // The shell does not start.
+            // The shell has not started yet, so Ctrl+C ends the session.
             None => return Some(Ok(())),
         }
         None
@@ -361,11 +370,13 @@ impl Session {
 
     /// Asks the user for the line that is wanted.
     fn ask(&mut self) {
-        // Until the language is known, a line could be returned in the wrong form.
+        // Ask for no line until the shell has started. Only then do we know whether it wants lines
+        // as binaries (IEx) or as charlists (Erlang).
         let Some(ask) = self.leader.wanted().filter(|_| self.shell.is_some()) else {
             return;
         };
-        // Output that was sent ahead belongs above the prompt.
+        // Show the prompt only after the output of all earlier requests is printed, so that
+        // buffered output appears above it.
         if self.leader.is_printing_before(ask.job) {
             return;
         }
@@ -384,7 +395,7 @@ impl Session {
         let own = self.process.pid().clone();
         tokio::spawn(async move {
             let completion = shell::complete(&runtime, &peer, &own, &shell, &text).await;
-            // The editor may have given up.
+            // Ignore a failed send, which means that the editor has stopped waiting for the answer.
             let _ = answer.send(completion);
         });
     }

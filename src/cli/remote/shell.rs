@@ -102,7 +102,7 @@ pub(super) async fn complete(
     let arguments = vec![reversed.clone(), second];
     let mut answer = call(runtime, peer, leader, (&module, &expand), arguments).await;
     if let Err(RpcError::Undefined { .. }) = answer {
-        // OTP 25.
+        // Retry with `expand/1`, because `expand/2` is missing, as it is on OTP 25.
         answer = call(runtime, peer, leader, (&module, &expand), vec![reversed]).await;
     }
     answer.map(|answer| completion(&answer)).unwrap_or_default()

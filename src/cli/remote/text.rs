@@ -17,7 +17,8 @@ pub(super) fn for_terminal(text: &str, colours: bool) -> String {
                 shown.push_str(sequence);
             }
             Part::Sequence(text) | Part::Text(text) => {
-                // Carriage return, bell and backspace cannot do more than text can.
+                // Escape control characters, except carriage return, bell and backspace. Those
+                // three can do no more harm than ordinary text.
                 for piece in text.split_inclusive(['\r', '\u{7}', '\u{8}']) {
                     let end = piece.trim_end_matches(['\r', '\u{7}', '\u{8}']).len();
                     let (piece, control) = piece.split_at(end);
