@@ -22,7 +22,8 @@ pub(super) fn read(path: &Path) -> Result<Config, SettingsError> {
         line: line_of(&bytes, error.valid_up_to()),
         message: "invalid UTF-8".to_owned(),
     })?;
-    // The text of the error quotes the line, which may contain a secret, so only its message and place are used.
+    // Report only the parser's message and the line number. The full error quotes the line, which
+    // may contain a secret.
     let root: toml::Table = text
         .parse()
         .map_err(|error: toml::de::Error| SettingsError::Toml {

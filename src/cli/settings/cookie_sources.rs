@@ -30,7 +30,8 @@ pub(crate) fn cookie_sources(
     let folder = |name| surroundings.var(name).map(Path::new);
     let paths = secret_file::default_paths(folder("HOME"), folder("XDG_CONFIG_HOME"));
     let paths = paths.iter().flatten();
-    // OTP looks at the mode of these two files only.
+    // Record the permissions only for the two default cookie files, because OTP checks the
+    // permissions of no others.
     let default_files = paths.filter_map(|path| Some((path, file::mode(path).ok()?)));
     let default_files = default_files.map(|(path, mode)| CookieSource {
         mode: Some(mode),

@@ -74,12 +74,14 @@ impl Examine {
         } else {
             nodes
         };
-        // The first node supplies the settings, so its route is decided last.
+        // Go through the nodes in reverse. Missing settings are copied from the node of the last
+        // call to `plan`, and that must be the first node that the user has named.
         let (mut peers, mut here, mut first) = (Vec::new(), Vec::new(), None);
         for node in nodes.iter().rev() {
             let plan = from.plan(node, Origin::Argument("NODE"))?;
             let mut peer = plan.peer.clone();
-            // The doctor reports a wrong name as a fault, so it must not be a guess of ours.
+            // If the user gave a node of this host without `@host`, use its real full name, and ask
+            // the node for it if necessary. A wrong guess of ours would be reported as a fault.
             if let Some(local) = plan.local.as_ref().filter(|_| !plan.text.contains('@')) {
                 let name = local
                     .full_name()
@@ -88,7 +90,9 @@ impl Examine {
                     .filter(|it| it.name() == peer.node.name())
                     .unwrap_or(peer.node);
             }
-            // On a clone, the host in the node's name is the original.
+            // Dial the node on loopback if it runs on this host, but the host in its name resolves
+            // only to other machines. That happens on a cloned machine, where the name still leads
+            // to the original.
             if plan.machine == Machine::This && via.is_none() && plan.local.is_some() {
                 let addresses = Route::addresses(peer.node.host());
                 if !addresses.is_empty() && !addresses.into_iter().any(is_own_address) {
@@ -131,7 +135,8 @@ impl Examine {
         };
         let sources = peer_port.into_iter().fold(sources, Sources::peer_port);
         let tls = match from.tls(nodes.first().map(|(node, _)| node), false)? {
-            // Only the EPMD of this host leads to a cluster.
+            // Without a node, a discovery strategy or a gossip secret, only this host's EPMD can
+            // lead to a cluster. So use the TLS settings of the nodes on this host.
             None if nodes.is_empty() && discover.is_empty() && gossip.secret.is_none() => {
                 from.tls_of_this_host()?
             }
@@ -141,7 +146,8 @@ impl Examine {
         let sources = via.iter().cloned().fold(sources, Sources::via);
         let sources = sources.exesdb(exesdb::is_configured(&from.sources));
         let json = from.with_default(&table::DOCTOR_JSON, resolve::switch)?;
-        // Last, so that a missing cookie file does not hide what else is wrong.
+        // Read the cookie last, so that a missing cookie file does not hide errors in other
+        // settings.
         let cookie = match first {
             Some(plan) => accepted_cookie(&plan, tls, &mut from),
             None => from
@@ -153,7 +159,7 @@ impl Examine {
                 }),
         };
         let cookie = match cookie {
-            // No node is asked, so no cookie is needed.
+            // A missing cookie is not an error if the doctor will not connect to any node.
             Err(_) if nodes.is_empty() && !sections.iter().any(asks) => Cookie::new(""),
             cookie => cookie?,
         };
@@ -195,14 +201,15 @@ fn add_source(sources: Sources, by: &Discover) -> Sources {
 fn port_of_only_node(from: &mut Resolver<'_>) -> Option<u16> {
     let port = from.plan(".", Origin::Default).ok()?.peer_port;
     if port.is_none() {
-        // Nothing else shall be taken from that node.
+        // Discard the plan, so that no other settings are copied from that node.
         from.beams.plan = None;
     }
     port
 }
 
-/// Returns the cookie for a node. If two were found, the node decides, because the doctor would
-/// report a wrong guess of ours as a fault.
+/// Returns the cookie for the node of `plan`. If there are two candidates, it connects to the node
+/// to learn which one is accepted, because the doctor would report a wrong guess of ours as a
+/// fault.
 fn accepted_cookie(
     plan: &Plan,
     tls: Option<Tls>,

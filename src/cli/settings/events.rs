@@ -38,7 +38,8 @@ impl Events {
                 Visit::to(found.text(), found.origin.clone(), &mut from)?,
                 None,
             ),
-            // The heartbeats on this host say nothing about the far end.
+            // With `--via`, use the only node of the remote host, and do not search. The heartbeats
+            // that arrive on this host say nothing about that one.
             None if from.find(&table::VIA)?.is_some() => {
                 (Visit::to(".", Origin::Default, &mut from)?, None)
             }

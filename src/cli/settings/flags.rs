@@ -17,7 +17,8 @@ const SECRETS: [&str; 2] = [table::COOKIE.flag, table::SECRET.flag];
 /// The settings that a command has.
 pub(crate) trait Subset {
     const SETTINGS: table::Groups;
-    /// Those that `-h` shows. The default is the first group.
+    /// The settings whose flags the short help, `-h`, shows. The default is the first group of
+    /// `SETTINGS`.
     const COMMON: &'static [&'static Setting] = Self::SETTINGS[0];
 }
 

@@ -41,7 +41,7 @@ pub(crate) struct Listen {
     pub(crate) gossip: Gossip,
     /// The configured secret, then those of the flags.
     pub(crate) candidates: Vec<Candidate>,
-    /// For AuthenticatedGossip without a secret.
+    /// The cookie, from which the key of AuthenticatedGossip is derived if there is no secret.
     pub(crate) cookie: Option<Cookie>,
     /// `None` without a secret of ReckonDB.
     pub(crate) reckon: Option<Reckon>,
@@ -86,7 +86,8 @@ impl Listen {
         for path in to_try.get(&table::SECRET_FILE).unwrap_or_default() {
             candidates.push(in_file(Path::new(path.as_str()))?);
         }
-        // Most listeners need no cookie, so only a flag may cause an error or a warning.
+        // Report errors and warnings about the cookie only if it was given by a flag. Otherwise
+        // drop them, because listening usually needs no cookie.
         let warnings = from.warnings.len();
         let cookie = match to_try
             .get(&table::COOKIE)
@@ -128,7 +129,8 @@ fn in_file(path: &Path) -> Result<Candidate, SettingsError> {
 #[derive(Debug)]
 pub(crate) struct Heartbeat {
     pub(crate) gossip: Gossip,
-    /// The secret or the cookie, if the heartbeat is one of AuthenticatedGossip.
+    /// The key for a heartbeat of AuthenticatedGossip: the secret, or else the cookie. `None` for
+    /// plain Gossip.
     pub(crate) authenticated_by: Option<GossipSecret>,
     /// Further addresses to which it is sent, besides the one in `gossip`.
     pub(crate) also_at: Vec<Ipv4Addr>,

@@ -35,7 +35,7 @@ impl Report {
         Value::Object(self.rows().map(entry).collect::<Map<_, _>>())
     }
 
-    /// Returns a report with only the rows of these settings.
+    /// Returns a report with only the rows of `settings`, and without those that have no value.
     pub(super) fn only(mut self, settings: &[&Setting]) -> Report {
         self.0
             .0
@@ -46,7 +46,8 @@ impl Report {
         self
     }
 
-    /// Returns the rows that are not settings of `join`, and the others in the order of the table.
+    /// Returns the rows in the order in which they are shown: first those that are not settings of
+    /// `join`, and then those of `join`, in the order of the settings table.
     fn rows(&self) -> impl Iterator<Item = &Row> {
         let settings = || table::ALL.iter().copied().flatten();
         let is_other = move |row: &&Row| settings().all(|setting| setting.key != row.key);

@@ -1,4 +1,8 @@
 //! Finds the route to a node, from the settings and from the nodes that run on the host.
+//!
+//! The "far end" is the host or container that the command of `--via` reaches. The "model" is the
+//! running node from which settings that the user has not given are copied: its ports, its
+//! certificates and, if allowed, its cookie.
 
 use std::time::Duration;
 
@@ -28,7 +32,8 @@ impl Resolver<'_> {
         Ok(self.beams.via.clone())
     }
 
-    /// Decides the route to the node `text`. Further settings may then come from a running node.
+    /// Decides which node `text` means, and how to reach it. The plan is also stored in the
+    /// resolver, so that settings that are read later can be copied from a running node.
     pub(super) fn plan(&mut self, text: &str, origin: Origin) -> Result<Plan, SettingsError> {
         let settings_of: Option<String> = self.optional(&table::SETTINGS_OF, resolve::parsed)?;
         let is_set = |setting| self.sources.find(setting).next().is_some();
@@ -58,10 +63,12 @@ impl Resolver<'_> {
         Ok(self.beams.plan.insert(plan).clone())
     }
 
-    /// Reads the files of a route, and returns it with the origins of its cookies.
+    /// Reads the certificates and the cookies for `plan`. Returns the complete route, and where
+    /// each of its cookies came from.
     pub(super) fn route(&mut self, plan: &Plan) -> Result<(Route, Vec<String>), SettingsError> {
         let tls = self.tls(Some(&plan.node()), plan.takes_any_certificate())?;
-        // Last, so that a missing cookie file does not hide what else is wrong.
+        // Read the cookies last, so that a missing cookie file does not hide errors in the TLS
+        // settings.
         let (cookie, second_cookie, origins) = self.cookies(plan)?;
         let mut route = Route::planned(plan, cookie, tls, self.beams.via.clone());
         route.second_cookie = second_cookie;
@@ -98,7 +105,9 @@ impl Resolver<'_> {
             let variable = commands
                 .iter()
                 .find(|it| matches!(it.origin, Origin::Env(_)));
-            // Without the variable, the pasted command fails instead of reaching another node.
+            // Print the command of `--via` itself if it may be shown and did not come from a
+            // variable. Otherwise refer to a shell variable with `:?`. If that is unset, the pasted
+            // command then fails, instead of reaching another node.
             words += &match (via.shown(), variable) {
                 (Some(command), _) if !matches!(used.origin, Origin::Env(_)) => {
                     format!(" --via={}", quoted(command))

@@ -13,7 +13,7 @@ use super::table;
 
 const ARGUMENT: Origin = Origin::Argument("NODE");
 
-/// The route to a node, as far as it can be read.
+/// The parts of the route to a node that could be determined, with their origins.
 pub(crate) struct RouteReport {
     pub(crate) report: Report,
     /// Why the cookie or the certificates are missing from the report.
@@ -74,7 +74,8 @@ pub(crate) fn route_report(
 }
 
 impl Resolver<'_> {
-    /// Returns the port that `plan` dials first, with its key and its origin.
+    /// Returns the port that `plan` dials first, which is the node's own or that of EPMD. With it
+    /// come the name of its row in the report, and its origin.
     pub(super) fn port_of(&self, plan: &Plan) -> (&'static str, u16, Origin) {
         let (setting, port) = match (plan.peer.port, plan.peer_port) {
             (Some(port), _) => return ("port", port, ARGUMENT),

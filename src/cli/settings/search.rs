@@ -14,31 +14,36 @@ use super::source::Surroundings;
 use super::visit::{Visit, VisitFlags};
 use super::{Discover, Peer, exesdb, table};
 
-/// A node that cannot run on this host, so that no running node lends it its settings.
+/// A placeholder for the node that a search will find. No node of this host can have this name, so
+/// no settings are copied from a running node.
 const ELSEWHERE: &str = "unknown@elsewhere.invalid";
 
-/// Where `join` would find nodes with the same settings.
+/// The places in which to search for a node. They are those that `join` would use with the same
+/// settings.
 #[derive(Debug)]
 pub(crate) struct Search {
     pub(crate) peers: Vec<Peer>,
-    /// The strategies that list nodes. `events` uses none, because they may lead to another store
-    /// than the heartbeats do.
+    /// The discovery strategies that return lists of nodes, such as DNS. This is empty for
+    /// `events`, because they may lead to a different store than the heartbeats do.
     pub(crate) discover: Vec<Discover>,
-    /// `None` if gossip is off, or if no setting says that there is any.
+    /// The gossip settings. `None` if gossip is off, or if no setting suggests that the cluster
+    /// uses it.
     pub(crate) gossip: Option<Gossip>,
     /// The multicast groups of the cluster.
     pub(crate) groups: Vec<Ipv4Addr>,
-    /// Unlike that of a node on this host, a certificate must be for the host in the node's name.
+    /// The ports and TLS settings for the nodes that are found. Their certificates must be issued
+    /// for the host in the node's name, which is not required of a node on this host.
     pub(crate) access: Access,
     pub(crate) warnings: Vec<String>,
 }
 
-/// The settings of a visit before its node is certain.
+/// The settings with which a command starts, when it may still have to search for its node.
 pub(crate) struct Start {
-    /// The visit to the node that is named, or else to the only node of this host. If there is
-    /// neither, it is the `base` of `cluster`.
+    /// The settings for the node that the user has named, or else for the only node of this host.
+    /// If there is neither, this is a copy of `cluster.base`.
     pub(crate) visit: Visit,
-    /// Is set if the command may use any node of a cluster instead.
+    /// The cluster to search if `visit` leads to no usable node. `None` if the command must not
+    /// search.
     pub(crate) cluster: Option<Cluster>,
 }
 
@@ -47,7 +52,7 @@ pub(crate) struct Cluster {
     pub(crate) search: Search,
     /// The settings that all its nodes share.
     pub(crate) base: Visit,
-    /// Why `.` stands for no node, unless it does.
+    /// Why no node of this host was chosen: it has none, or several. `None` if one was chosen.
     pub(crate) absent: Option<LocateError>,
 }
 
@@ -79,7 +84,9 @@ impl Start {
                         visit.route.node
                     ));
                 } else if let Some(search) = search {
-                    // A node that refuses the given cookie belongs to another cluster.
+                    // Prepare a search of the cluster as a fallback. It is used if the node of this
+                    // host refuses the given cookie, which shows that it belongs to another
+                    // cluster.
                     let plan = from.plan(ELSEWHERE, Origin::Default)?;
                     let base = Visit {
                         route: Route::planned(&plan, visit.route.cookie.clone(), None, None),
@@ -122,7 +129,8 @@ impl Start {
         }
     }
 
-    /// Returns whether this host has any node, or a file says where to look for one.
+    /// Returns whether a command can do without a named node: this host runs a node, or a settings
+    /// file says where to search for one.
     pub(crate) fn has_node(flags: &VisitFlags, surroundings: &Surroundings) -> bool {
         let Ok(mut from) = Resolver::new(&flags.flags, surroundings) else {
             return true;
@@ -134,7 +142,8 @@ impl Start {
 }
 
 impl Search {
-    /// Reads the settings, and leaves out the warnings that were `told` already.
+    /// Reads the settings of a search. Its warnings omit those in `told`, which the user gets
+    /// already.
     pub(super) fn read(from: &mut Resolver<'_>, told: &[String]) -> Result<Search, SettingsError> {
         let gossip = from.gossip()?;
         let is_configured = gossip.secret.is_some()
@@ -159,11 +168,12 @@ impl Search {
         })
     }
 
-    /// Returns the search if the user has given a file, and the settings say where to look.
+    /// Returns a search if the user has given `--env-file` or `--config`, and the settings name
+    /// peers, a discovery strategy or gossip.
     ///
-    /// Variables alone do not count. A node's own environment has them, and a check that runs there
-    /// must fail if that node is down. The heartbeats on this host say nothing about the far end of
-    /// `--via`.
+    /// Environment variables alone do not start a search. A node's own environment has them, and a
+    /// check that runs there must fail if that node is down. There is no search with `--via`
+    /// either, because the heartbeats on this host say nothing about the remote one.
     fn of_files(from: &mut Resolver<'_>, told: &[String]) -> Result<Option<Search>, SettingsError> {
         if !from.sources.has_file() || from.beams.via.is_some() {
             return Ok(None);

@@ -62,11 +62,12 @@ impl<S> Only<S> {
 #[derive(Debug, Clone)]
 pub(crate) struct Visit {
     pub(crate) route: Route,
-    /// How the route was decided, unless it was derived from that of another node.
+    /// How the route was decided. `None` if the route was derived from that of another node.
     pub(crate) plan: Option<Arc<Plan>>,
-    /// Where the port of EPMD, or that of all nodes, came from, unless it is the default.
+    /// Where the first port to dial came from. That is EPMD's port, or the port that all nodes use
+    /// without EPMD. `None` if it is the default, or part of the node argument.
     pub(crate) port_origin: Option<String>,
-    /// Whether that is a running node.
+    /// Whether that port was copied from a running node.
     pub(crate) has_port_of_node: bool,
     /// The node as the user has named it, or as it was started if that was `.`.
     pub(crate) node_argument: String,
@@ -78,7 +79,7 @@ pub(crate) struct Visit {
     pub(crate) label: Option<NodeName>,
     /// Where the cookies came from.
     pub(crate) cookie_origins: Vec<String>,
-    /// The running node that was started with the first cookie.
+    /// The running node from which the route's first cookie was copied, if it came from one.
     pub(crate) cookie_owner: Option<Running>,
     /// The part of `timeout` that the command of `--via` has taken so far.
     pub(crate) elapsed: Duration,
@@ -145,8 +146,10 @@ pub(crate) struct AskEpmd {
 }
 
 impl AskEpmd {
+    /// Finds the effective settings.
+    ///
     /// # Errors
-    /// The first value that cannot be used, with its source.
+    /// Returns the first value that cannot be used, with its source.
     pub(crate) fn resolve(
         flags: &AskFlags,
         surroundings: &Surroundings,
@@ -172,8 +175,10 @@ pub(crate) struct ServeEpmd {
 }
 
 impl ServeEpmd {
+    /// Finds the effective settings.
+    ///
     /// # Errors
-    /// The first value that cannot be used, with its source.
+    /// Returns the first value that cannot be used, with its source.
     pub(crate) fn resolve(
         flags: &ServeFlags,
         surroundings: &Surroundings,
