@@ -75,7 +75,7 @@ async fn run_on_all(command: impl ForAll, start: &Start) -> Result<Answer, Failu
     let (first, settings, others) = listing.map_err(Failure::timeout)??;
     let own = Visit {
         label: Some(first.peer().clone()),
-        // It has the cookie that was accepted.
+        // Use the route of the open connection, because it has the cookie that the node accepted.
         route: first.route().clone(),
         ..settings.clone()
     };
@@ -116,7 +116,8 @@ async fn run_on_all(command: impl ForAll, start: &Start) -> Result<Answer, Failu
             _ => status = status.max(tell(node, outcome, settings.json).await),
         }
     }
-    // This restores the terminal.
+    // Drop the command before printing the postponed messages. That restores the terminal, if the
+    // command has taken it over.
     drop(visits);
     drop(command);
     for (node, outcome) in postponed {
@@ -137,7 +138,8 @@ async fn list(
         .iter()
         .map(|node| listed::host_of(node, &visitor, &settings));
     let hosts = futures_util::future::join_all(hosts).await;
-    // Passwords must be typed before `top` takes the screen, and all nodes should begin together.
+    // With `--via`, start its command for all nodes in advance. Any passwords must be typed before
+    // `top` takes over the screen, and all nodes should begin at the same time.
     if let (Some(via), count) = (settings.route.via.clone(), nodes.len()) {
         let reserved = tokio::task::spawn_blocking(move || via.reserve(count)).await;
         reserved.map_err(|error| Failure::new(Exit::NotStarted, error))??;
@@ -165,7 +167,9 @@ async fn visit(
         tokio::time::sleep(GRACE).await;
         Failure::new(Exit::Timeout, "timeout: the node did not answer")
     };
-    // A warning would spoil the screen of `top`. A node that is silent so early gets an error.
+    // Hold a listener while connecting, which turns off the warning about a silent node. That
+    // warning would spoil the screen of `top`, and a node that is silent this early is reported
+    // with an error anyway.
     let listener = settings.label.as_ref().map(Listener::of);
     let arrived = tokio::select! {
         arrived = deadline.run(arriving) => arrived.map_err(Failure::timeout).flatten(),

@@ -130,7 +130,7 @@ impl Answer {
         }
     }
 
-    /// Returns why a part is missing.
+    /// Returns the failure that left this answer incomplete, if there is one.
     pub(super) fn failure(&self) -> Option<&Failure> {
         self.failure.as_ref()
     }
@@ -265,7 +265,7 @@ struct Fault<'a> {
 }
 
 fn print_json(told: &Told<'_>) {
-    // Texts, numbers and keys that are texts: all of it is JSON.
+    // Serializing cannot fail, because all keys in `Told` are strings.
     print(&foreign::json(told).unwrap_or_default());
 }
 

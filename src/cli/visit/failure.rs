@@ -1,4 +1,6 @@
 //! Why a command did not do what it was asked to, and with which status it ends.
+//!
+//! A "namesake" is a node whose name has the same part before the `@` as that of the wanted node.
 
 use std::time::Duration;
 
@@ -49,14 +51,16 @@ impl Failure {
         Failure { output, ..self }
     }
 
-    /// The connection ended before the node answered. [`super::with_cause`] says why.
+    /// Returns the failure for a connection that closed before the node answered.
+    /// [`super::with_cause`] adds the reason later.
     fn lost(node: impl std::fmt::Display) -> Failure {
         let message = format!("connection lost before the answer of {node}");
         Failure::new(Exit::Lost, message)
     }
 
-    /// The connection was not made. The message says where the part that failed came from, and
-    /// what runs on the host.
+    /// Returns the failure for a connection that could not be established. It adds hints to the
+    /// message, such as where the rejected cookie or the EPMD port came from, and which nodes run
+    /// on the host.
     pub(super) fn connecting(error: DialError, settings: &Visit) -> Failure {
         let is_namesake = matches!(&error, DialError::Handshake(failure)
             if matches!(&failure.error, HandshakeError::WrongName { wanted, got }
@@ -65,7 +69,8 @@ impl Failure {
         let plan = settings.plan.as_deref();
         let hints = match failure.exit {
             Exit::Cookie => {
-                // The part before the first colon names the node and its address.
+                // Keep only the start of the message, up to the first `: `, which names the node
+                // and its address. Replace the rest with where our cookies came from.
                 let node = failure.message.split(": ").next().unwrap_or_default();
                 let origin = settings.cookie_origins.join(", nor that from ");
                 failure.message =
@@ -101,7 +106,9 @@ impl Failure {
     }
 }
 
-/// Says how to reach the node that has answered, also after it has restarted under another name.
+/// Returns a hint for the case that a node with the right name but another host part has answered.
+/// It suggests `name=host`, which accepts any host part, and so still works after that node
+/// restarts with a different one.
 fn any_namesake(plan: &Plan) -> String {
     let host = plan.peer.host.clone().unwrap_or_else(|| plan.hosts().0);
     let port = plan.peer.port.map(|port| format!(":{port}"));
@@ -118,7 +125,8 @@ fn any_namesake(plan: &Plan) -> String {
     format!("if you mean that node, write {}{cookie}", quoted(&node))
 }
 
-/// Says how to write a node, if the user may have written a host alone, or a port after a colon.
+/// Returns a hint on how to write the node argument, if the user may have written `node:port`
+/// instead of `node=port`, or a host without `name@`.
 fn right_form(plan: &Plan, exit: Exit) -> Option<String> {
     match (exit, plan.text.rsplit_once(':')) {
         (Exit::Unresolved, Some((node, port))) if port.parse::<u16>().is_ok() => {
@@ -134,10 +142,11 @@ fn right_form(plan: &Plan, exit: Exit) -> Option<String> {
     }
 }
 
-/// Lists the nodes of the EPMD that does not know the wanted one, whose name may be misspelt.
+/// Returns a hint that lists the names in an EPMD, if `error` says that this EPMD does not know the
+/// wanted node. The user may have misspelt its name.
 pub(super) async fn other_names(error: &DialError, settings: &Visit) -> Option<String> {
     const MOST: usize = 10;
-    // The hint has the nodes of this host.
+    // Add nothing if the plan has a hint of its own, which already says what runs on this host.
     let plan = settings.plan.as_ref().filter(|plan| plan.hint.is_none())?;
     let names = match error {
         DialError::Epmd {
@@ -172,8 +181,9 @@ fn cookie_remedy(settings: &Visit) -> &'static str {
     }
 }
 
-/// Says how to reach a node that runs on the host, although EPMD does not lead to it. beamlink does
-/// not try the ports itself, because a handshake would be bad input for any other server.
+/// Returns a hint with the ports of a node that runs on the host, but cannot be found through EPMD.
+/// beamlink does not try those ports itself, because a handshake would be bad input for any other
+/// server that listens on one.
 fn own_ports(plan: &Plan, settings: &Visit) -> Option<String> {
     let local = plan.local.as_ref()?;
     let mut ports = local
@@ -181,9 +191,11 @@ fn own_ports(plan: &Plan, settings: &Visit) -> Option<String> {
         .as_ref()?
         .ports(settings.route.via.as_ref())?
         .numbers;
-    // If its descriptors cannot be read, these are the ports of all processes of its user.
+    // Leave out EPMD's port. It can be in the list, because `ports` returns the ports of all
+    // processes of the node's user if the node's file descriptors cannot be read.
     ports.remove(&plan.epmd_port);
-    // The host in its name may be another machine, whose EPMD has answered.
+    // With `WrittenOrThis`, the host in the name may be another machine, whose EPMD gave the
+    // answer. So suggest the name without its host, which selects the node on this host.
     let (name, process) = match plan.machine {
         Machine::WrittenOrThis => (plan.peer.node.name(), "a namesake runs on this host"),
         _ => (local.name.as_str(), "its process is running"),

@@ -38,7 +38,8 @@ impl Command for GroupsArgs {
     }
 
     async fn run(&self, visitor: &Visitor, settings: &Visit) -> Result<Answer, Failure> {
-        // As a binary: the node would keep an unknown atom for good.
+        // Send the scope's name as a binary, not as an atom. If the node did not have that atom, it
+        // would create it and never free it.
         let wanted = self.wanted.as_ref().map(|scope| Term::from(scope.as_str()));
         let job = JobBuilder::from(Script::new(include_bytes!("groups.etf")))
             .bind("Wanted", wanted.unwrap_or_else(|| Term::atom("all")))

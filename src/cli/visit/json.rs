@@ -38,7 +38,7 @@ fn at_depth(term: &Term, depth: usize) -> Value {
         Term::List(terms) => Value::Array(list(terms)),
         Term::Tuple(terms) => Value::Array(list(terms)),
         Term::Map(map) => object(map, depth),
-        // The raw form has the values that the fun has captured.
+        // Write a fun as the shell does. Its raw form would reveal the values that it has captured.
         Term::Fun(_) => Value::String(term.to_elixir().as_in_shell().to_string()),
         _ => written(term),
     }

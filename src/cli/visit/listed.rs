@@ -1,4 +1,6 @@
 //! Finds a node that another one lists. Its name means what it means on that other node's host.
+//!
+//! On our host, the same name may lead to a "namesake": a different node with the same name.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -14,13 +16,15 @@ use super::Failure;
 use crate::cli::exit::Exit;
 use crate::cli::settings::Visit;
 
-/// The time limit of each question. Without an answer, the visit itself says what is wrong.
+/// The time limit for each lookup and call in this module. A timeout is not reported here, because
+/// the later connection to the node reports what is wrong.
 const LIMIT: Duration = Duration::from_secs(2);
 
-/// Where to dial a node, if not at the host in its name.
+/// The host at which to dial a node. `Ok(None)` means the host in the node's name.
 pub(super) type Host = Result<Option<String>, Failure>;
 
-/// Returns where to dial `node`, which the peer of `first` lists. `settings` are those of `first`.
+/// Returns where to dial `node`. `first` is our connection to the node that lists it, and
+/// `settings` are those of that connection.
 pub(super) async fn host_of(node: &NodeName, first: &Visitor, settings: &Visit) -> Host {
     let (route, host) = (first.route(), node.host());
     let is_own = |peer: &beamlink::runtime::PeerInfo| is_own_address(peer.address.ip());
@@ -31,7 +35,8 @@ pub(super) async fn host_of(node: &NodeName, first: &Visitor, settings: &Visit) 
     }
     let there = match is_loopback(host) || host == first.peer().host() {
         true => route.host().to_owned(),
-        // The far end resolves names as the cluster does, and we could not compare the results.
+        // With `--via`, dial the name as it is. The remote host resolves names as the cluster does,
+        // and we could not compare its results with those of the first node.
         false if route.via.is_some() => return Ok(None),
         false => match address_on(first, host).await {
             Some(address) if address.is_loopback() => route.host().to_owned(),
@@ -40,13 +45,16 @@ pub(super) async fn host_of(node: &NodeName, first: &Visitor, settings: &Visit) 
             None => return Ok(None),
         },
     };
-    // The first node is behind a forwarded port, so we have no address of its host.
+    // If we reach the first node at a given port of our own host, assume that the port is
+    // forwarded. We then have no address of its real host, and cannot dial other nodes there.
     let is_forwarded = is_near && there == route.host();
     if !is_forwarded && (there == host || route.via.is_none() && lead_together(host, &there).await)
     {
         return Ok(None);
     }
-    // The name means something else here. Behind NAT, it may still be the only way to the node.
+    // The name may lead to a different machine here than on the first node's host. Test it before
+    // using `there` instead, because behind NAT the name may still be the only way to reach the
+    // node.
     match (is_same_node(node, first).await, is_forwarded) {
         (Some(true), _) | (None, true) => Ok(None),
         (Some(false), true) => Err(namesake(first)),
@@ -60,7 +68,7 @@ fn namesake(first: &Visitor) -> Failure {
     Failure::new(Exit::Refused, why + "; use --via")
 }
 
-/// Lets the peer of `first` resolve `host`.
+/// Returns the IP address of `host`, as the node that `first` is connected to resolves it.
 async fn address_on(first: &Visitor, host: &str) -> Option<IpAddr> {
     if let Ok(address) = host.parse() {
         return Some(address);
@@ -71,15 +79,16 @@ async fn address_on(first: &Visitor, host: &str) -> Option<IpAddr> {
     Some(IpAddr::from([a, b, c, d] as [u8; 4]))
 }
 
-/// Returns whether two hosts have an address in common here.
+/// Returns whether the two host names resolve to a common address on this machine.
 async fn lead_together(one: &str, other: &str) -> bool {
     let resolve = async |host| host_addresses(host, 0, LIMIT).await.unwrap_or_default();
     let (ones, others): (Vec<SocketAddr>, _) = tokio::join!(resolve(one), resolve(other));
     ones.iter().any(|address| others.contains(address))
 }
 
-/// Returns whether the name is proven to lead us to the node that `first` lists, or `None` if it
-/// leads to no node. Namesakes differ in their creation.
+/// Dials `node` by its name, and returns whether that is proven to be the node that `first` lists.
+/// Returns `None` if no node answers. It compares the creation numbers, which differ between two
+/// nodes of the same name.
 async fn is_same_node(node: &NodeName, first: &Visitor) -> Option<bool> {
     let mut route = first.route().to(node.clone());
     route.setup_time = LIMIT;

@@ -82,8 +82,9 @@ impl Target {
         Target { node, flags }
     }
 
-    /// Lets the user omit the argument `node`. The command then takes the only node of the host, or
-    /// any node of the cluster, so it must neither change anything nor run the user's code.
+    /// Makes the argument `node` optional. Without it, the command uses the only node of this host,
+    /// or any node of the cluster. Use this only for commands that neither change anything nor run
+    /// the user's code.
     pub(crate) fn optional(node: clap::Arg) -> clap::Arg {
         if node.get_id() != "node" {
             return node;
@@ -93,8 +94,8 @@ impl Target {
         node.required(false).help(format!("{help} {default}"))
     }
 
-    /// Like [`Target::optional`], but only beside a file of settings. A script whose variable with
-    /// the node is empty must not succeed.
+    /// Like [`Target::optional`], but the node may be omitted only with `--env-file` or `--config`.
+    /// Otherwise a script could succeed although the variable that should name its node is empty.
     pub(crate) fn optional_with_file(node: clap::Arg) -> clap::Arg {
         if node.get_id() != "node" {
             return node;
@@ -154,7 +155,8 @@ pub(crate) fn run(mut command: impl Command) -> Exit {
         Ok(start) => start,
         Err(exit) => return exit,
     };
-    // The command is dropped before its answer is printed, because it may hold the terminal.
+    // Move the command into the future, so that it is dropped before the answer is printed. It may
+    // have taken over the terminal, which dropping it restores.
     let answer = async {
         let command = command;
         let deadline = Deadline::from_now(&start.visit);
@@ -184,7 +186,8 @@ async fn find(command: &impl Command, start: &Start) -> Result<(Visitor, Visit),
     let absent = match &cluster.absent {
         Some(absent) => Failure::usage(absent),
         None => match here.await {
-            // The node of this host belongs to another cluster.
+            // If the node of this host refuses the cookie, it belongs to another cluster. Go on to
+            // search for a node of the configured one.
             Err(
                 failure @ Failure {
                     exit: Exit::Cookie, ..
@@ -200,7 +203,7 @@ async fn find(command: &impl Command, start: &Start) -> Result<(Visitor, Visit),
             visitor.peer()
         ))),
     };
-    // The search is large, and most commands do not need it.
+    // Box this future, because it is large and most commands never get here.
     let found = Box::pin(search::first(&cluster.search, &cluster.base, absent, check)).await;
     found.map_err(|mut failure| {
         if command.waits() {
@@ -218,8 +221,9 @@ async fn reach(command: &impl Command, settings: &Visit) -> Result<Visitor, Fail
     }
 }
 
-/// Runs the command on one node, within `--timeout`. `settings` apply until `arrival` returns those
-/// of the node.
+/// Waits for `arrival` to connect to a node, and runs the command there, all within `--timeout`.
+/// `arrival` also returns the settings for that node. `settings` are used only if it does not get
+/// that far.
 async fn run_on(
     command: &impl Command,
     settings: &Visit,
@@ -249,7 +253,8 @@ async fn run_on(
 /// `--via` would complain of a broken pipe.
 pub(crate) async fn leave(visitor: Option<&Visitor>, settings: &Visit) {
     if let Some(visitor) = visitor.filter(|_| !time_to_leave(settings).is_zero()) {
-        // Commands that send a message have made sure of its arrival themselves.
+        // Skip the flush and ignore the result. Commands that send a message have already checked
+        // that it arrived.
         visitor.runtime().drain(time_to_leave(settings)).await;
     }
 }
@@ -262,7 +267,8 @@ fn time_to_leave(settings: &Visit) -> Duration {
     }
 }
 
-/// Adds to the failure why the connection was lost, if it was.
+/// Adds to `failure` the reason why the connection of `visitor` was lost. Returns it unchanged if
+/// the connection was not lost.
 pub(crate) fn with_cause(mut failure: Failure, visitor: &Visitor) -> Failure {
     let cause = match visitor.take_down_reason() {
         Some(DownReason::MessageTooLarge) => return too_large(visitor),
@@ -440,13 +446,14 @@ fn is_beam(visitor: &Runtime) -> bool {
     peers.iter().all(|peer| peer.flags.contains(Flags::SPAWN))
 }
 
-/// Returns whether the node is a BEAM. Another beamlink passes [`is_beam`], because it can spawn.
+/// Returns whether the node is a BEAM, by asking it. [`is_beam`] alone is not enough, because
+/// another beamlink node can spawn processes, too.
 async fn runs_on_beam(visitor: &Visitor, settings: &Visit) -> Result<bool, RpcError> {
     Ok(is_beam(visitor.runtime())
         && ask(visitor, settings, "system_info", "machine").await? == Term::charlist("BEAM"))
 }
 
-/// Calls a function of the module `erlang` with an atom.
+/// Calls `erlang:function(argument)` on the node, with `argument` as an atom.
 async fn ask(
     visitor: &Visitor,
     settings: &Visit,
@@ -467,7 +474,8 @@ pub(crate) fn in_tokio(
         if !answer::may_block(&result) {
             return tell(result, json);
         }
-        // Ticks go on while nobody reads it, so that the node has nothing to log.
+        // Print on a blocking thread, so that we keep sending ticks while nobody reads stdout.
+        // Otherwise the node would log that we do not respond.
         let told = tokio::task::spawn_blocking(move || tell(result, json));
         told.await.unwrap_or(Exit::NotStarted)
     });

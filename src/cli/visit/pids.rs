@@ -13,7 +13,7 @@ use beamlink::term::{Atom, Pid, Term};
 
 use super::Failure;
 
-/// The printed pids that were read, by their three numbers.
+/// The pids that were found in the arguments. The key is the three numbers of `<A.B.C>`.
 #[derive(Default)]
 pub(crate) struct Pids(RefCell<BTreeMap<[u32; 3], Pid>>);
 
@@ -36,7 +36,8 @@ impl Pids {
         self.0.borrow().is_empty()
     }
 
-    /// Refuses printed pids in a command for several nodes.
+    /// Fails if the arguments contain a pid such as `<0.85.0>` and the command runs on several
+    /// nodes, because that would be a different process on each.
     pub(crate) fn check(&self, is_for_all: bool) -> Result<(), Failure> {
         if is_for_all && !self.is_empty() {
             return Err(Failure::usage(
@@ -48,7 +49,8 @@ impl Pids {
     }
 }
 
-/// Returns what `read` returns with the pids that the peer of `visitor` means.
+/// Parses arguments that may contain pids. It calls `read` once to collect the pids, resolves them
+/// on the node of `visitor`, and returns the result of calling `read` again with the real pids.
 pub(crate) async fn on_node<T>(
     visitor: &Visitor,
     limit: Duration,
@@ -65,8 +67,9 @@ pub(crate) async fn on_node<T>(
 
 async fn look_up(visitor: &Visitor, numbers: [u32; 3], limit: Duration) -> Result<Pid, Failure> {
     let (peer, [node, id, serial]) = (visitor.peer(), numbers);
-    // A node closes the connection if it gets a pid that it cannot have. Which ones it can have
-    // beyond these numbers depends on its release.
+    // Build the pid here only if it is local to the node and its numbers are valid in every OTP
+    // release. Otherwise let the node build it with `list_to_pid`. A node closes the connection if
+    // it receives a pid that it cannot have, and the limits depend on its release.
     if node == 0 && id <= 32767 && serial <= 8191 {
         let peers = visitor.runtime().peers();
         return Ok(Pid {

@@ -17,11 +17,12 @@ use crate::cli::settings::Visit;
 use crate::cli::{console, limits};
 use crate::lock::Lock;
 
-/// How long code may go on once stdout takes no more. Most code finishes in that time, and
-/// `| head` must also end code that prints forever.
+/// How long remote code may keep running after a write to stdout has failed. Most code finishes in
+/// that time. There must be a limit, so that `| head` also stops code that prints forever.
 pub(crate) const UNREAD_LIMIT: Duration = Duration::from_secs(5);
 
-/// Returns the failure of code that has not finished within [`UNREAD_LIMIT`] after `error`.
+/// Returns the failure for remote code that is still running [`UNREAD_LIMIT`] after a write to
+/// stdout failed with `error`.
 pub(crate) fn unfinished(error: &io::Error) -> Failure {
     let message = format!(
         "the code was stopped before its end: it still ran {UNREAD_LIMIT:?} after stdout had \
@@ -48,9 +49,9 @@ pub(crate) struct Printed {
     kept: Arc<Mutex<Option<String>>>,
     /// Whether something went to stdout.
     out: Arc<AtomicBool>,
-    /// Why stdout takes no more. Further output is discarded.
+    /// The error of the first failed write to stdout. Once it is set, further output is discarded.
     unwritten: Arc<SetOnce<io::Error>>,
-    /// Why the code must stop at once.
+    /// A failure that stops the remote code at once: too much buffered output, or unreadable stdin.
     failure: Arc<SetOnce<Failure>>,
 }
 
@@ -72,11 +73,12 @@ impl Printed {
                 return printed.fail(Failure::new(Exit::Unwritten, message));
             }
             printed.out.store(true, Ordering::Relaxed);
-            // As it is, colours included.
+            // Write the text without escaping it, so that its colours are kept. After a failed
+            // write, discard it.
             if !printed.unwritten.initialized()
                 && let Err(error) = console::try_print_bytes(text.as_bytes())
             {
-                // Only this function sets it.
+                // `set` cannot fail: only this closure sets the value, and it was unset above.
                 let _ = printed.unwritten.set(error);
             }
         }
@@ -89,7 +91,8 @@ impl Printed {
             Ok(line) => (!line.is_empty()).then(|| String::from_utf8_lossy(&line).into_owned()),
             Err(error) => {
                 printed.fail(Failure::usage(format!("stdin: {error}")));
-                // The code must not take this for the end of its input.
+                // Never return, because the remote code would take `None` for the end of its input.
+                // The failure that was just recorded stops the command.
                 loop {
                     std::thread::park();
                 }
@@ -98,12 +101,13 @@ impl Printed {
     }
 
     fn fail(&self, failure: Failure) {
-        // The first reason counts.
+        // `set` fails if a failure is recorded already. Only the first one is reported.
         let _ = self.failure.set(failure);
     }
 
-    /// Waits for `work`. Fails if the input or output of its code exceeds a limit, or if it goes on
-    /// for too long without a reader. The work is dropped then, which stops the code.
+    /// Waits for `work`, which runs remote code. Fails if the code's input or output exceeds a
+    /// limit, or if the code is still running `UNREAD_LIMIT` after stdout has failed. `work` is
+    /// then dropped, which stops the code.
     pub(super) async fn while_read<T>(&self, work: impl Future<Output = T>) -> Result<T, Failure> {
         let unread = async {
             let error = self.unwritten.wait().await;

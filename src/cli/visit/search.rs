@@ -18,9 +18,9 @@ use crate::cli::exit::Exit;
 use crate::cli::settings::{Discover, Peer, Search, Visit};
 use crate::cli::{console, foreign};
 
-/// libcluster sends a heartbeat at least every 5 s.
+/// How long to listen for heartbeats. libcluster sends one at least every 5 s.
 const LISTEN: Duration = Duration::from_secs(6);
-/// Anybody can send heartbeats, so the number of visits needs a limit.
+/// The most nodes that a search connects to. It needs a limit, because anybody can send heartbeats.
 const MOST_NODES: usize = 64;
 
 /// Connects to the first node that passes `check`, and tells the user which one it is. Returns the
@@ -55,7 +55,8 @@ pub(crate) async fn first(
                     console::note(foreign::line(&format!("found {} {how}", visitor.peer())));
                     return Ok((visitor, settings));
                 }
-                // That a node fails the check is the least likely cause.
+                // Do not replace an earlier failure with that of a node that failed `check`. A
+                // failed check is the least likely reason why the search finds no node.
                 Err(last) if failure.is_some() && last.exit == Exit::Remote => {}
                 Err(last) => failure = Some(last),
             },
@@ -90,7 +91,8 @@ fn listed(search: &Search) -> impl Stream<Item = NodeName> {
             .iter()
             .filter_map(Discover::strategy)
             .collect();
-        // No node has this name, so none is left out.
+        // `first_lists` omits our own name from its result. Pass a name that no node has, so that
+        // it omits nothing.
         match NodeName::new("beamlink@search.invalid") {
             Ok(own) => first_lists(&strategies, &own, search.access.clone()).await,
             Err(_) => Default::default(),
@@ -130,8 +132,8 @@ async fn next(listening: &mut Listening, search: &Search) -> Option<NodeName> {
     }
 }
 
-/// Returns whether `join` would accept the heartbeats. The sockets also hear other clusters, whose
-/// nodes the user does not mean.
+/// Returns whether the heartbeats of `heard` belong to the configured cluster, so that `join` would
+/// accept them. The sockets also receive those of other clusters, whose nodes must not be chosen.
 fn is_of_cluster(heard: &HeardNode, gossip: &Gossip, search: &Search) -> bool {
     let takes_plain = gossip.secret.iter().all(|it| it.expose().is_empty());
     (takes_plain || heard.key != Key::Plain)

@@ -81,7 +81,8 @@ impl Command for CallArgs {
         let limit = settings.timeout.unwrap_or(AT_ONCE);
         let (server, request) = self.message.on(visitor, limit).await?;
         if let Some(pid) = elsewhere(visitor, &server) {
-            // Let the server give up after us, so that our time limit is reported.
+            // Give the remote `gen_server:call` a second more than our own limit, so that ours
+            // expires first and is the one that is reported.
             let patience = limit.saturating_add(Duration::from_secs(1)).as_millis();
             let patience = Term::from(u32::try_from(patience).unwrap_or(u32::MAX));
             let arguments = vec![pid, request, patience];
@@ -187,7 +188,7 @@ async fn delivered(
     let (tell, told) = oneshot::channel();
     let peer = visitor.peer().clone();
     let sender = async move |process: Process| {
-        // The visit is over when nobody wants to know.
+        // Ignore a failed send, which only means that the command has stopped waiting.
         let _ = tell.send(deliver(process, &peer, message, kind, limit).await);
     };
     visitor.runtime().spawn(SpawnOptions::default(), sender);

@@ -18,14 +18,15 @@ use tokio::sync::watch::{Receiver, Sender};
 use crate::cli::console;
 use crate::lock::Lock;
 
-/// How often a connection is checked. Time is counted in checks, so that it stands still while this
-/// process is stopped, or waits for its stdout.
+/// How often a connection is checked. Silence is measured in checks and not by the clock, so that
+/// it does not grow while this process is stopped or blocked on stdout.
 const PERIOD: Duration = Duration::from_millis(250);
 
-/// The number of checks without a byte from the node after which it is asked for one.
+/// After this many checks in a row without a byte from the node, we send it a request to make it
+/// answer.
 const QUIET: u32 = 4;
 
-/// The number of such checks after which it is silent.
+/// After this many checks in a row without a byte from the node, it counts as silent.
 const SILENT: u32 = 12;
 
 /// Whether each node is silent.
@@ -50,7 +51,8 @@ pub(crate) fn warning(node: &NodeName) -> String {
 pub(crate) struct Listener(Receiver<bool>);
 
 impl Listener {
-    /// Turns the warnings about `node` off until the result is dropped.
+    /// Creates a listener for `node`. While it exists, this module prints no warnings about that
+    /// node.
     pub(crate) fn of(node: &NodeName) -> Listener {
         Listener(state(node).subscribe())
     }
@@ -65,9 +67,9 @@ impl Listener {
 
 /// Watches the connection of `visitor` until it ends.
 pub(super) fn watch(visitor: &Visitor) {
-    // An earlier connection to the node may have ended in silence.
+    // Reset the state to "not silent", because an earlier connection may have left it set.
     state(visitor.peer()).send_if_modified(std::mem::take);
-    // Nodes in C and Java would hand the question to their application.
+    // Watch only BEAMs. A node in C or Java would pass the request of `ask` on to its application.
     if super::is_beam(visitor.runtime()) {
         tokio::spawn(run(visitor.runtime().clone(), visitor.peer().clone()));
     }
@@ -81,7 +83,8 @@ async fn run(runtime: Runtime, node: NodeName) {
         if runtime.peers().is_empty() {
             return;
         }
-        // Any byte counts, because the answer may wait behind a large message.
+        // Count any received byte as a sign that the node is alive, because the answer to `ask` may
+        // be queued behind a large message.
         let before = std::mem::replace(&mut received, runtime.traffic().0);
         checks = match received == before {
             true => checks.saturating_add(1),
@@ -103,9 +106,10 @@ async fn run(runtime: Runtime, node: NodeName) {
     }
 }
 
-/// Calls a name that no process can have. The VM itself answers, without starting a process.
+/// Makes the node send something, by calling the name `undefined`, which no process can register.
+/// The VM itself answers with `noproc`, without starting a process.
 async fn ask(runtime: Runtime, node: NodeName) {
     let nobody = Item::from(("undefined", &node));
-    // Only the bytes of the answer matter.
+    // Ignore the result. `run` only needs to see that some bytes have arrived.
     let _ = gen_server::call(&runtime, nobody, &Term::nil(), Duration::MAX).await;
 }

@@ -51,7 +51,7 @@ pub(crate) fn table(term: &Term, structs: &StructTexts) -> Option<String> {
             let mut cells = vec![String::new(); width];
             for (key, cell) in row {
                 let place = key.and_then(|key| places.get(&key).copied());
-                // Of a key that a keyword list has twice, the first counts, as for Keyword.get/2.
+                // If a keyword list has a key twice, keep the first value, as `Keyword.get/2` does.
                 if let Some(place) = place.and_then(|place| cells.get_mut(place))
                     && place.is_empty()
                 {
@@ -136,7 +136,7 @@ pub(crate) fn aligned(lines: &[Vec<String>]) -> String {
         }
     }
     if widths.iter().sum::<usize>().saturating_mul(lines.len()) > limits::message() {
-        // The blanks alone would exhaust the memory.
+        // Do not align a table this large, because the padding alone would exhaust the memory.
         widths.fill(0);
     }
     let mut text = String::new();

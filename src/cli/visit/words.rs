@@ -14,7 +14,8 @@ pub(crate) fn term(text: &str) -> Result<Term, Failure> {
     either(text, Term::parse_elixir(text), || Term::parse_erlang(text))
 }
 
-/// Does the same for a node, so that the term may have pids as that node prints them.
+/// Parses a term like `term`, but also accepts pids as a node prints them, such as `#PID<0.85.0>`.
+/// They are looked up in `pids`.
 pub(crate) fn term_with(text: &str, pids: &Pids) -> Result<Term, Failure> {
     let pid = |numbers| pids.get(numbers);
     let erlang = || Term::parse_erlang_with(text, &pid);
@@ -27,7 +28,8 @@ fn either(
     erlang: impl FnOnce() -> Result<Term, ParseError>,
 ) -> Result<Term, Failure> {
     elixir.or_else(|elixir| {
-        // Erlang would take a text that Elixir refuses for a list of numbers.
+        // Do not fall back to Erlang's syntax if the error is inside quotes. Erlang would accept
+        // the string that Elixir refuses, and read it as a list of integers.
         if is_within_quotes(text, elixir.offset) {
             return Err(no_term(text, &elixir, ""));
         }
@@ -54,7 +56,8 @@ pub(crate) fn erlang_term(text: &str) -> Result<Term, Failure> {
     Term::parse_erlang(text).map_err(|error| no_term(text, &error, ""))
 }
 
-/// Does the same for a node.
+/// Parses a term like `erlang_term`, but also accepts pids as a node prints them, such as
+/// `<0.85.0>`. They are looked up in `pids`.
 pub(crate) fn erlang_term_with(text: &str, pids: &Pids) -> Result<Term, Failure> {
     let term = Term::parse_erlang_with(text, &|numbers| pids.get(numbers));
     term.map_err(|error| no_term(text, &error, ""))
@@ -87,7 +90,7 @@ fn excerpt(text: &str, offset: usize) -> String {
 pub(crate) fn arguments(term: Term) -> Result<Vec<Term>, Failure> {
     match term {
         Term::List(list) => Ok(list.into_vec()),
-        // A charlist may be written for a list of numbers, a tuple not.
+        // Refuse anything but a list, even a tuple. A charlist is a list, and is accepted above.
         other => Err(Failure::usage(format!(
             "the arguments must be a list such as [1, 2], not {}",
             excerpt(&other.to_elixir().to_string(), 0)
@@ -129,7 +132,8 @@ fn new_atom(text: &str) -> Result<Atom, Failure> {
 pub(crate) enum Process {
     Name(Atom),
     Pid(Pid),
-    /// A word with a pid as the node prints it. It is read again once the node is connected.
+    /// An argument that contains a pid as the node prints it, such as `#PID<0.85.0>`. It is parsed
+    /// again once the node is connected, because only the node can resolve that pid.
     Printed(String),
     /// `{:global, name}` or `{:via, module, name}`: `module.whereis_name(name)` finds it.
     Registered {
@@ -180,7 +184,8 @@ pub(crate) fn process(text: &str) -> Result<Process, Failure> {
     })
 }
 
-/// Does the same with `pids`, and so never returns [`Process::Printed`].
+/// Parses a process like `process`, but looks up printed pids in `pids`. It therefore never returns
+/// [`Process::Printed`].
 pub(crate) fn process_with(text: &str, pids: &Pids) -> Result<Process, Failure> {
     if !text.starts_with(['{', '#', '<']) {
         return atom(text).map(Process::Name);

@@ -34,7 +34,8 @@ const BATCH: usize = 16;
 /// How long a job may take to start before the user is told.
 const SLOW_START: Duration = Duration::from_secs(5);
 
-/// The compiled code of `logs`. `pubsub` needs one of its functions, so one module serves both.
+/// The compiled Erlang module that `logs` loads on a node. `pubsub` loads the same module, because
+/// it needs one of its functions.
 pub(crate) const CALLBACKS: Callbacks = Callbacks {
     source: include_bytes!("../../logs/callbacks.etf"),
     otp25: include_bytes!("../../logs/callbacks.otp25.etf"),
@@ -79,16 +80,20 @@ impl Follow {
         limit: Duration,
     ) -> Result<Answer, Failure> {
         match self.count {
-            // Its last events may be missing.
+            // Fail if the node is silent when the time is over, because its last events may be
+            // missing.
             _ if self.silent.borrow().contains(&label.cloned()) => Err(Failure::timeout(limit)),
             None if self.followed.borrow().contains(&label.cloned()) => Ok(Answer::printed()),
             _ => Err(Failure::timeout(limit)),
         }
     }
 
-    /// Runs `job`, and prints `show` of each item but the first, which says that the job is ready.
-    /// A job that returns a warning is started again, and so is that of a lost node if the command
-    /// `waits`. It is built for each connection, because the node may return with another release.
+    /// Runs `job` on the node, and prints each item that it sends, formatted by `show`. The first
+    /// item is not printed, because it only says that the job is ready.
+    ///
+    /// If the job returns a warning, it is started again. If the connection is lost and `waits` is
+    /// true, it is started again when the node is back. `job` is called for each connection,
+    /// because the node may come back with another release.
     pub(crate) async fn run(
         &self,
         visitor: &Visitor,
@@ -139,7 +144,8 @@ impl Follow {
             }
             console::note(format_args!("{peer} is back"));
         }
-        // Another node may have set it.
+        // End the command for all nodes. `set` fails if the task of another node has done so
+        // already.
         let _ = self.ended.set(());
         leave(later.as_ref(), settings).await;
         Ok(Answer::printed())
@@ -221,7 +227,8 @@ async fn print(
         while let Some(Ok(Report::Items(more))) = &mut report {
             items.append(more);
             collected += 1;
-            // The job passes on one report at a time.
+            // Yield, so that the job's task can deliver the next report before we poll for it. Its
+            // channel holds only one report at a time.
             tokio::task::yield_now().await;
             report = (collected < BATCH)
                 .then(|| job.next().now_or_never())

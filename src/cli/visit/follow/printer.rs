@@ -55,7 +55,8 @@ impl<'a> Printer<'a> {
         structs: &StructTexts,
         missed: u64,
     ) -> bool {
-        // The batch before, if this future was dropped while it was written.
+        // First wait for the previous batch. It may still be being written if an earlier call of
+        // this function was cancelled.
         if !self.is_written().await {
             return false;
         }

@@ -21,16 +21,19 @@ pub(crate) async fn until_continued(
     visitor: &Visitor,
     settings: &Visit,
 ) -> Result<Visitor, Failure> {
-    // With `--all`, each visit gets the signal, and the process stops once, after all have left.
+    // With `--all`, this function runs once for each node, but the process must stop only once,
+    // after all have disconnected. Each call holds a read lock on `LEAVING` while it disconnects,
+    // and `STOPS` lets only the first call with the write lock send SIGSTOP.
     static STOPS: AtomicU64 = AtomicU64::new(0);
     static LEAVING: RwLock<()> = RwLock::const_new(());
     let (stops, turn) = (STOPS.load(Ordering::Relaxed), LEAVING.read().await);
-    // The node must have noticed before this process stops.
+    // Close the connection and wait for the node to close its end, so that it has noticed the
+    // disconnect before this process stops.
     visitor.runtime().drain(CLOSING).await;
     drop(turn);
     let all_have_left = LEAVING.write().await;
     if STOPS.fetch_max(stops + 1, Ordering::Relaxed) == stops {
-        // If this fails, the command just goes on.
+        // Stop this process until it gets SIGCONT. If that fails, the command just reconnects.
         let _ = kill_process(getpid(), Signal::STOP);
     }
     drop(all_have_left);

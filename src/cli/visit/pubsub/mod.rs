@@ -47,7 +47,8 @@ fn names<'a>(registered: &BTreeSet<&'a str>) -> BTreeSet<&'a str> {
     let stems = registered
         .iter()
         .filter_map(|name| name.strip_suffix(ADAPTER));
-    // `:my_pubsub` has the worker `:"Elixir.my_pubsub.Adapter"`.
+    // Also try each name without `Elixir.`, because a PubSub with a plain atom as its name, such as
+    // `:my_pubsub`, has the worker `:"Elixir.my_pubsub.Adapter"`.
     let names = stems.flat_map(|stem| [Some(stem), stem.strip_prefix(ELIXIR)]);
     names
         .flatten()

@@ -104,7 +104,8 @@ impl Message {
                 "" => "it",
                 at => at,
             };
-            // The library speaks of types of Rust.
+            // Use our own wording for these two errors, because the library's messages speak of
+            // Rust types.
             let fault = match error.fault {
                 PayloadFault::NoMap => "is not a map".to_owned(),
                 PayloadFault::Tuple => "is a tuple; use a list or a map".to_owned(),
@@ -182,14 +183,16 @@ impl Command for PublishArgs {
         let worker = worker(name)?;
         let sending = nodes.iter().zip(phoenix).map(async |(node, has_phoenix)| {
             let refused = |why| Ok(Some(format!("{}, because {why}", node.to_erlang())));
-            // A guess would crash its worker or hide the event from its channels.
+            // Skip a node if its support for Phoenix's channels is unclear. A wrong guess would
+            // either crash its PubSub worker or hide the event from its channels.
             let has_phoenix = match has_phoenix {
                 Ok(has_phoenix) => has_phoenix,
                 Err(why) => return refused(why),
             };
             let to = Term::tuple([Term::Atom(worker.clone()), node.clone()]);
             let forward = message.forward(&self.topic, has_phoenix);
-            // The node must neither connect to others for us, nor wait for them.
+            // Send with `noconnect` and `nosuspend`, so that the visited node neither opens a
+            // connection on our behalf nor blocks on a busy one.
             let options = ["noconnect", "nosuspend"].map(Term::atom);
             let arguments = vec![to, forward, Term::list(options)];
             match call(visitor, ("erlang", "send"), arguments, limit)
@@ -235,7 +238,8 @@ async fn ask_for_phoenix(
     nodes: &[Term],
     limit: Duration,
 ) -> Result<Vec<Result<bool, &'static str>>, Failure> {
-    // A node that does not answer must not end our own call.
+    // Give the multicall half of our own time limit, so that a node that does not answer cannot
+    // make our whole call time out.
     let millis = u32::try_from((limit / 2).as_millis()).unwrap_or(u32::MAX);
     let arguments = vec![
         Term::list(nodes.iter().cloned()),
