@@ -89,7 +89,7 @@ fn show_route(route: &RouteReport, as_json: bool) -> Exit {
     })
 }
 
-/// Returns the output of `--json`, which is `fields` with `ok` and any error.
+/// Returns the output of `--json`: the object `fields`, to which it adds `ok` and any `error`.
 fn as_object(mut fields: serde_json::Value, error: Option<&str>) -> String {
     fields["ok"] = error.is_none().into();
     if let Some(message) = error {

@@ -27,7 +27,7 @@ pub(crate) fn print(text: &str) {
 
 /// Writes bytes to stdout as they are.
 pub(crate) fn print_bytes(bytes: &[u8]) {
-    // `status` reports it.
+    // The error can be ignored here: it has been recorded, and `status` reports it at the end.
     let _ = try_print_bytes(bytes);
 }
 
@@ -81,7 +81,8 @@ pub(crate) fn help_or_usage(error: &clap::Error) -> Exit {
     }
     let text = error.render().to_string();
     let shown = foreign::without_passwords(&text);
-    // In colour unless there is something to hide.
+    // Let clap print the message in colour, unless it contains a password. In that case, print our
+    // plain copy without the password.
     note_message(&if shown == text {
         error.print()
     } else {
@@ -94,7 +95,8 @@ pub(crate) fn help_or_usage(error: &clap::Error) -> Exit {
 /// message was lost, a status that says what went wrong is kept.
 pub(crate) fn status(exit: Exit) -> Exit {
     match OUTPUT_LOST.get() {
-        // The command has said so itself.
+        // Print no second message: a command that returns `Unwritten` has reported the error
+        // itself.
         Some(_) if exit == Exit::Unwritten => exit,
         Some(why) => {
             error(format_args!("cannot write to stdout: {why}"));
@@ -114,7 +116,7 @@ fn note_output(written: &io::Result<()>) {
     if let Err(error) = written
         && !is_closed(error)
     {
-        // The first reason counts.
+        // `set` fails if an error is recorded already. Only the first error is reported.
         let _ = OUTPUT_LOST.set(error.to_string());
     }
 }

@@ -53,7 +53,8 @@ pub(crate) fn run(args: &ExplainArgs) -> Exit {
     Exit::Done
 }
 
-/// Returns the kinds of `inspect` that have this name or title. Several can share a title.
+/// Returns the kinds of `inspect` findings whose name or title is `name`. There can be several,
+/// because kinds can share a title.
 fn kinds_named(name: &str) -> Vec<ProblemKind> {
     let is_named = |kind: &ProblemKind| {
         <&str>::from(kind) == name.replace('-', "_")
@@ -72,7 +73,7 @@ fn explanation_of(kind: ProblemKind) -> String {
     )
 }
 
-/// Returns the name and the first sentence of each kind of `inspect`.
+/// Returns the name of each kind of `inspect` finding, with the first sentence of its explanation.
 fn kinds() -> impl Iterator<Item = (&'static str, String)> {
     ProblemKind::VARIANTS.iter().map(|kind| {
         let meaning = kind.get_documentation().unwrap_or_default();
@@ -93,7 +94,8 @@ fn list() -> String {
     rows().map(line).collect()
 }
 
-/// Returns all codes under the headings of the doctor's report, and then the kinds of `inspect`.
+/// Returns the list of all findings for a terminal: the doctor's codes, grouped by the sections of
+/// its report, and then the kinds of `inspect` findings.
 fn list_on(terminal: Terminal) -> String {
     let part = |title: &str, rows: Vec<(&str, &str)>| {
         format!("{}\n{}\n", terminal::heading(title), terminal.rows(&rows))
@@ -116,7 +118,7 @@ fn explanation_on(terminal: Terminal, code: Code) -> String {
     };
     let rows = terminal.rows(&[("means", code.means()), ("to do", code.remedy())]);
     let explanation = code.explanation();
-    // Behind the two paragraphs that the rows show.
+    // Skip the first two paragraphs of the explanation, because `rows` shows them already.
     let more = explanation.splitn(3, "\n\n").nth(2).unwrap_or_default();
     let title = terminal::heading(code.title());
     format!("{name}  {title}\n\n{rows}\n{}", terminal.paragraph(more))

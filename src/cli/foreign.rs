@@ -39,7 +39,7 @@ pub(crate) fn without_passwords(text: &str) -> String {
             url.find(|letter: char| letter.is_whitespace() || matches!(letter, '"' | '\'' | '`'));
         let (url, behind) = url.split_at(end.unwrap_or(url.len()));
         shown.push_str(scheme);
-        // A password may hold any character, so the last @ counts.
+        // Hide everything up to the last `@`, because the password itself may contain one.
         match url.rsplit_once('@') {
             Some((_, host)) => shown.extend(["***@", host]),
             None => shown.push_str(url),

@@ -29,7 +29,8 @@ pub(crate) struct HealthArgs {
 pub(crate) fn run(args: &HealthArgs) -> Exit {
     let url = args.url.clone().unwrap_or_else(|| own(""));
     let url = match http_get::split(&url) {
-        // The page is served whatever the state of the node is.
+        // If the URL has no path, check `/health`. The page at `/` is no use for that, because it
+        // is served whatever the state of the node is.
         Some((_, _, "/")) => format!("{}/health", url.trim_end_matches('/')),
         _ => url,
     };
@@ -55,7 +56,8 @@ pub(crate) fn run(args: &HealthArgs) -> Exit {
 /// The answer of a server; programs read the same value from it if it is JSON.
 fn shown(body: &str) -> Cow<'_, str> {
     match serde_json::from_str::<IgnoredAny>(body) {
-        // In JSON a carriage return stands between values only.
+        // Remove carriage returns, which `safe_json` would escape. In valid JSON they occur only as
+        // whitespace between tokens, so the value does not change.
         Ok(_) => foreign::safe_json(&body.replace('\r', "")).into(),
         Err(_) => body.into(),
     }

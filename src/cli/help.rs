@@ -26,14 +26,15 @@ const GROUPS: [(&str, &[&str]); 6] = [
     ("Other", &["epmd", "term", "completions", "man"]),
 ];
 
-/// What other tools call our commands. clap only suggests names that are spelt alike.
+/// Our commands, each with the names that other tools use for it. The table is needed because clap
+/// only suggests commands with a similar spelling.
 const SYNONYMS: [(&str, &[&str]); 3] = [
     ("remote", &["shell", "remsh", "console", "attach", "iex"]),
     ("rpc", &["eval", "exec"]),
     ("join", &["connect"]),
 ];
 
-/// Suggests our name for a command that the user has called by a synonym.
+/// Adds a suggestion of our own command to `error` if the user has typed one of its `SYNONYMS`.
 pub(super) fn with_tip(mut error: clap::Error) -> clap::Error {
     if let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand)
         && let Some((name, _)) = SYNONYMS.iter().find(|(_, all)| all.contains(&&**word))

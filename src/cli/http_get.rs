@@ -54,7 +54,8 @@ pub(crate) async fn get(url: &str, limit: Duration) -> Result<Answer, HttpGetErr
     let unusable = || HttpGetError::Url(url.to_owned());
     let (name, port, path) = split(url).ok_or_else(unusable)?;
     let host = format!("{name}:{port}");
-    // hyper refuses these, and browsers escape them.
+    // Percent-encode quotes, angle brackets and backticks in the path, as browsers do. hyper would
+    // refuse them.
     let escape = |path: String, it: char| path.replace(it, &format!("%{:X}", u32::from(it)));
     let request = Request::get("\"<>`".chars().fold(path.to_owned(), escape))
         .version(Version::HTTP_10)
@@ -121,7 +122,8 @@ pub(super) fn split(url: &str) -> Option<(&str, u16, &str)> {
     if host.is_empty() || host.contains('@') || !usable(host) || !usable(path) {
         return None;
     }
-    // `[::1]` has colons of its own.
+    // Search for the port only after any `]`, because an IPv6 address such as `[::1]` contains
+    // colons.
     let behind = host.rsplit_once(']').map_or(host, |(_, behind)| behind);
     match behind.split_once(':') {
         Some((_, port)) => Some((host.rsplit_once(':')?.0, port.parse().ok()?, path)),

@@ -31,14 +31,16 @@ use crate::http::{HttpServer, Limits, View};
 enum Stop {
     /// The command exits with this status.
     Exit(Exit),
-    /// The node starts again under this name, which is short or long as the cluster's names are.
+    /// The node starts again under this name. The name has the form, short or long, that the
+    /// cluster's nodes use.
     Rename(String),
 }
 
 /// Runs the command. `flags` are needed to read the `settings` again at SIGHUP.
 pub(crate) fn run(settings: Settings, flags: &Flags) -> Exit {
     crate::memory::release_in_background();
-    // The log's thread is created first so that it is dropped last: the others log as they stop.
+    // Create the thread that writes the log first, so that it is dropped last. The values that are
+    // created after it still log while they are dropped.
     let scribe = match Scribe::start() {
         Ok(scribe) => scribe,
         Err(error) => return tell(Err(Failure::new(Exit::NotStarted, error)), false),
@@ -91,14 +93,16 @@ async fn join(settings: Settings, flags: &Flags, exports: &mut Exports) -> Exit 
             wanted: settings.ready_when,
         };
         exports.watch(&view);
-        // The server shows this node, so a renamed node gets a new server on the same listener.
+        // Start the HTTP server inside the loop, because it reports on one particular node. After a
+        // rename, the new node gets a new server on the same listener.
         let _http = match serve_http(listener.as_ref(), view) {
             Ok(server) => server,
             Err(error) => return not_started(&error, Exit::NotStarted),
         };
         let node = node.join();
         let stop = stay_joined(&node, &settings, &mut reload, &mut signals, deadline).await;
-        // systemd must not take a new start under another name for the end of the service.
+        // Tell systemd that we are stopping only if the command exits. After a rename the node
+        // starts again, and systemd must not take that for the end of the service.
         if matches!(stop, Stop::Exit(_)) {
             service::stopping();
         }
@@ -111,7 +115,8 @@ async fn join(settings: Settings, flags: &Flags, exports: &mut Exports) -> Exit 
     }
 }
 
-/// Reports on the joined `node` until there is a reason to stop it, and returns that reason.
+/// Prints the events of the joined `node` until there is a reason to stop it, and returns that
+/// reason.
 async fn stay_joined(
     node: &Node,
     settings: &Settings,
@@ -126,11 +131,13 @@ async fn stay_joined(
         printed = print_events(node, settings) => {
             Stop::Exit(printed.map_or_else(unwritten, |()| Exit::Done))
         }
-        // SIGHUP usually reloads the secrets. This returns only if our terminal has closed.
+        // `reload.run` reloads the secrets at each SIGHUP. It returns only if the SIGHUP means that
+        // our terminal has closed, and then the command exits.
         () = reload.run(node) => Stop::Exit(left_on("SIGHUP")),
         // This never returns. It is polled here so that systemd gets the node's status.
         () = service::tell(node.observer()) => Stop::Exit(Exit::Done),
-        // We had to guess between a short and a long name, and a BEAM has the other form.
+        // Start again under a corrected name if we had to guess between a short and a long node
+        // name, and a BEAM turns out to use the other form.
         corrected = own_name::corrected(node, settings) => {
             tracing::info!(
                 "starting again as {corrected}, in the form of the cluster's names; if that form \
@@ -142,8 +149,8 @@ async fn stay_joined(
     }
 }
 
-/// Stops the node. Beside ExESDB's defect that can take seconds, so a signal interrupts the wait.
-/// Returns the name of that signal.
+/// Stops the node. That can take seconds if a peer has the ExESDB defect, because the node then
+/// waits for the cluster to settle. A signal interrupts the wait, and its name is returned.
 async fn leave(node: Node, signals: &mut Signals) -> Option<&'static str> {
     tokio::select! {
         () = node.stop() => None,
@@ -151,7 +158,7 @@ async fn leave(node: Node, signals: &mut Signals) -> Option<&'static str> {
     }
 }
 
-/// Returns the status after a failed write to stdout. A reader that has left is not an error.
+/// Returns the exit status after a failed write to stdout. A closed pipe counts as success.
 fn unwritten(error: io::Error) -> Exit {
     tracing::warn!("cannot write events to stdout ({error}): shutting down");
     match console::is_closed(&error) {
@@ -181,7 +188,8 @@ struct HttpNotServed {
     error: io::Error,
 }
 
-/// Starts the node outside the cluster, under its `corrected` name if it has one.
+/// Starts the node, but does not join the cluster yet. The node gets the name `corrected`, if that
+/// is given.
 async fn prepare(settings: &Settings, corrected: Option<String>) -> Result<Unjoined, StartError> {
     let builder = match corrected {
         Some(name) => settings.builder().name(&name),
@@ -226,7 +234,7 @@ async fn print_events(node: &Node, settings: &Settings) -> io::Result<()> {
     while let Some(event) = events.recv().await {
         let is_gap = matches!(event, Event::Missed { .. });
         let notice = settings.wording.notice(event);
-        // The node has logged all other events itself.
+        // Log only the notice that events were missed. The node has logged all other events itself.
         if is_gap {
             tracing::warn!("{notice}");
         }
@@ -246,7 +254,8 @@ async fn print(notice: &Notice, settings: &Settings) -> io::Result<()> {
         return Ok(());
     }
     let line = foreign::json(notice)? + "\n";
-    // The reader of stdout may stop reading. Signals must still be handled meanwhile.
+    // Print on a blocking thread, because the write blocks if nobody reads stdout, and signals must
+    // still be handled meanwhile.
     let printed = tokio::task::spawn_blocking(move || console::try_print(&line));
     printed.await.unwrap_or(Ok(()))
 }

@@ -51,7 +51,8 @@ impl Lines {
     fn write_out(&self, mut to: impl Write) {
         loop {
             let (lines, lost) = self.take();
-            // A closed stderr means that no log is wanted. The command goes on.
+            // Ignore a failed write. A closed stderr means that no log is wanted, so the command
+            // continues.
             let _ = to.write_all(&lines);
             if lost > 0 {
                 tracing::warn!(
@@ -110,7 +111,8 @@ impl Drop for Scribe {
     fn drop(&mut self) {
         let unwritten = |waiting: &mut Waiting| waiting.writing || !waiting.bytes.is_empty();
         let waiting = self.0.waiting();
-        // Over or not, the command ends now.
+        // Wait up to `LAST_WORDS` for the remaining lines to be written. The result is ignored,
+        // because the command exits whether or not they were.
         let _ = self
             .0
             .changed

@@ -80,11 +80,12 @@ struct Cli {
     command: Command,
 }
 
-// To define the arguments of all commands would take longer than a short command does.
+// With `defer`, clap builds only the arguments of the subcommand that is used. Building those of
+// all subcommands would take longer than a short command runs.
 #[derive(Subcommand)]
 #[command(defer = true)]
 enum Command {
-    // The boxed ones are far larger than the others.
+    // Some variants are boxed because their arguments are far larger than those of the others.
     Join(Box<JoinArgs>),
     Ping(PingArgs),
     Rpc(RpcArgs),

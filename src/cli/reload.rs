@@ -38,7 +38,7 @@ fn reload_tls(node: &Node, held: Option<&Tls>, read: Option<&Tls>) {
     }
 }
 
-/// Reads them again at each hangup.
+/// Reloads the cookie, the gossip secrets and the certificates at each SIGHUP.
 pub(super) struct Reload<'a> {
     settings: &'a Settings,
     flags: &'a Flags,
@@ -57,8 +57,9 @@ impl<'a> Reload<'a> {
         }
     }
 
-    /// Gives `node` what was read before its start, and then what each hangup brings. Returns only
-    /// if a hangup means that the terminal has closed.
+    /// Reloads the secrets into `node` at each SIGHUP. If they were reloaded before `node` started,
+    /// as can happen before a rename, it first applies those. Returns only if a SIGHUP means that
+    /// the terminal has closed.
     pub(super) async fn run(&mut self, node: &Node) {
         let Reload {
             settings,
@@ -76,13 +77,16 @@ impl<'a> Reload<'a> {
                 return;
             }
             let flags = Flags::clone(flags);
-            // The node's main loop goes on meanwhile: a file may be a pipe, or on a network drive
-            // that does not answer.
+            // Read the settings on a blocking thread, so that the node's main loop continues.
+            // Reading can hang, because a file may be a pipe, or on a network drive that does not
+            // answer.
             let read = tokio::task::spawn_blocking(move || {
                 Settings::resolve(&flags, &Surroundings::of_this_process())
             });
             let read = match read.await {
-                // With settings that are meant for Gossip, the key could come from the cookie.
+                // Refuse the reload if it turns AuthenticatedGossip on or off. The node keeps the
+                // format with which it started. With settings that are meant for plain Gossip, it
+                // could end up sending its heartbeats with a key that comes from the cookie.
                 Ok(Ok(new)) if new.is_gossip_authenticated != settings.is_gossip_authenticated => {
                     Err("AuthenticatedGossip can be turned on or off only by a restart".to_owned())
                 }

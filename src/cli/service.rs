@@ -13,7 +13,8 @@ const STUCK: Duration = Duration::from_secs(5);
 pub(super) async fn tell(observer: Observer) {
     ready();
     let mut count = observer.count();
-    // Twice as often as asked for, as sd_watchdog_enabled(3) advises, and with room for a late one.
+    // Notify the watchdog three times per time limit. sd_watchdog_enabled(3) advises twice, and the
+    // shorter interval leaves room for a late notification.
     let feeding = sd_notify::watchdog_enabled().map(|limit| limit / 3);
     let mut feed = tokio::time::interval(feeding.unwrap_or(Duration::from_secs(3600)));
     let mut told = None;

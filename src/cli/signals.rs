@@ -6,7 +6,8 @@ use std::time::Duration;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::timeout;
 
-/// How often the terminal is checked. Its own SIGHUP follows its closing within this time.
+/// How often to check whether the terminal has closed. If the closing causes a SIGHUP, that signal
+/// arrives within this time.
 const TERMINAL_CHECK: Duration = Duration::from_secs(2);
 
 pub(super) struct Signals {
@@ -40,7 +41,8 @@ pub(super) struct Hangup {
 
 impl Hangup {
     pub(super) fn new() -> io::Result<Hangup> {
-        // A shell makes the first process of a job the leader of its process group.
+        // We run in the foreground if the terminal's foreground process group has our pid. A shell
+        // makes the first process of a job the leader of its group, whose id is that pid.
         let foreground = rustix::termios::tcgetpgrp(io::stderr());
         Ok(Hangup {
             signal: signal(SignalKind::hangup())?,
@@ -48,8 +50,8 @@ impl Hangup {
         })
     }
 
-    /// Returns whether the terminal has closed. That sends SIGHUP, too, and nobody is left to stop
-    /// the command.
+    /// Returns whether the terminal in which the command was started has closed. A SIGHUP then
+    /// means that the command should exit rather than reload, because nobody is left to stop it.
     pub(super) fn has_lost_terminal(&self) -> bool {
         self.had_terminal && !io::stderr().is_terminal()
     }
@@ -58,8 +60,9 @@ impl Hangup {
     pub(super) async fn next(&mut self) {
         let mut was_closed = false;
         while self.had_terminal {
-            // A job that was disowned outlives its terminal, and gets no signal for that. A later
-            // signal then asks for a reload.
+            // While waiting, check whether the terminal has closed. If it has, and no SIGHUP
+            // follows by the next check, the job was disowned. Forget the terminal then, so that a
+            // later SIGHUP causes a reload and not an exit.
             match timeout(TERMINAL_CHECK, self.signal.recv()).await {
                 Ok(Some(())) => return,
                 Ok(None) => break,

@@ -28,7 +28,8 @@ impl Terminal {
     pub(crate) fn of_stdout() -> Option<Terminal> {
         is_in_colour(&io::stdout()).then(|| {
             let columns = terminal::size().map_or(0, |(columns, _)| usize::from(columns));
-            // A terminal that does not know its width says 0.
+            // Assume 80 columns if the width is 0, which is what a terminal reports if it does not
+            // know it.
             let width = if columns == 0 { 80 } else { columns };
             Terminal {
                 width: width.clamp(NARROWEST, WIDEST),

@@ -106,7 +106,8 @@ impl TraceArgs {
         Ok(trace.count(self.count).duration(self.duration))
     }
 
-    /// Returns the trace without its process, and that process.
+    /// Parses the arguments. Returns the trace, not yet limited to a process, and the process of
+    /// `--process`, which the caller must still resolve on the node.
     fn read(&self, pids: &Pids) -> Result<(TraceBuilder, Option<Process>), Failure> {
         let process = self
             .process
@@ -132,7 +133,8 @@ impl TraceArgs {
             }
             trace = trace.process(process);
         }
-        // The library names the function only if there are several.
+        // Add the function's name to these errors. The library does that itself only if several
+        // functions are traced.
         let with_name = |error| match error {
             ProbeError::NotLoaded(_) | ProbeError::NoFunction(_) | ProbeError::BadPattern(_) => {
                 let (name, error) = (self.functions.concat(), Box::new(error));
@@ -172,7 +174,8 @@ impl TraceArgs {
             let call = tokio::select! {
                 biased;
                 () = self.stop_on(&mut signals), if !is_stopped => {
-                    // A frozen node cleans up when it notices that we are gone.
+                    // Wait only a limited time for the trace to stop. If the node is frozen, it
+                    // cleans up later, when it notices that we have disconnected.
                     let _ = tokio::time::timeout(LAST_EVENTS, trace.stop()).await;
                     is_stopped = true;
                     continue;
@@ -190,7 +193,8 @@ impl TraceArgs {
                     StructTexts::opaque(&terms)
                 } else {
                     let texts = inspector.texts(visitor.runtime(), visitor.peer(), &terms);
-                    // After a signal, the user does not wait for a node that has fallen silent.
+                    // After a signal, wait at most `LAST_EVENTS` for the node to format the
+                    // structs, so that a silent node does not keep the user waiting.
                     let given_up = async {
                         self.stop_on(&mut signals).await;
                         tokio::time::sleep(LAST_EVENTS).await;
@@ -246,7 +250,8 @@ impl Command for TraceArgs {
     async fn run(&self, visitor: &Visitor, settings: &Visit) -> Result<Answer, Failure> {
         let started = tokio::select! {
             started = self.start(visitor, settings) => started?,
-            // With --all, the other nodes handle the signals, so they no longer end the program.
+            // With `--all`, watch for signals while the trace starts. The traces of other nodes
+            // have installed signal handlers, so a signal does not terminate the process.
             () = self.ended(), if self.all.all => {
                 return Err(Failure::new(Exit::Timeout, "stopped before the trace began"));
             }
@@ -370,7 +375,8 @@ fn patterns(text: &str, is_erlang: bool, pids: &Pids) -> Result<Vec<Term>, Failu
                 list.pop();
                 list.push_str(any);
             }
-            // In a list, `a: 1` would be read as a tuple, and never match.
+            // Refuse a keyword list without brackets. The patterns are parsed as one list, in which
+            // `a: 1` would become the tuple `{:a, 1}` and never match.
             (':', None) if follows_word && depth == 0 && !is_erlang => {
                 return Err(Failure::usage("write a keyword list with its brackets"));
             }
@@ -385,7 +391,8 @@ fn patterns(text: &str, is_erlang: bool, pids: &Pids) -> Result<Vec<Term>, Failu
         words::term_with
     };
     let patterns = read(&list, pids)?;
-    // In Erlang's syntax a variable such as `id` would be an atom, and never match.
+    // Refuse Elixir patterns that only the fallback to Erlang's syntax could parse. It would read a
+    // variable such as `id` as an atom, which would never match.
     if !is_erlang && Term::parse_elixir_with(&list, &|numbers| pids.get(numbers)).is_err() {
         return Err(Failure::usage(format!(
             "{text:?} is not a literal in Elixir's syntax: write _ for a variable, and :name for \

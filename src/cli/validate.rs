@@ -24,7 +24,7 @@ use super::{console, foreign};
 
 /// The pause between two rounds of `--wait`.
 const PAUSE: Duration = Duration::from_secs(1);
-/// The longest time for which Swarm is too young to be judged.
+/// How long after the start of a node the doctor cannot yet judge whether Swarm works.
 const SWARM_START: Duration = Duration::from_secs(30);
 /// The time limit for the answer of a health endpoint.
 const HEALTH_LIMIT: Duration = Duration::from_secs(3);
@@ -141,7 +141,8 @@ pub(crate) fn run(args: &ValidateArgs) -> Exit {
     }
 }
 
-/// Returns what the checks say nothing about.
+/// Returns a sentence for each thing that could not be checked: nodes that did not answer, stores
+/// of an unsupported version, and a Swarm that has only just started.
 fn not_examined(report: &Report) -> Vec<String> {
     let silent = report.nodes.iter().filter(|node| node.facts.is_none());
     let silent = Vec::from_iter(silent.map(|node| node.node.as_str())).join(", ");
@@ -162,7 +163,8 @@ async fn checks(
     health: &Health,
 ) -> Vec<Check> {
     let members = members(&report.nodes);
-    // Without a given port, the port of the cluster is the right one.
+    // Require a particular gossip port only if one other than the default is configured. With
+    // `None`, the check expects the port that most members use.
     let port = Some(settings.doctor.gossip.port);
     let port = port.filter(|port| *port != Gossip::default().port);
     let named = settings.doctor.nodes.iter().map(|(node, _)| node.clone());
@@ -182,7 +184,8 @@ async fn checks(
         swarm_check(&report.nodes, &report.services),
         mnesia_check(&report.nodes, &report.services),
     ];
-    // Scripts stop a node once this check has passed, so it fails if it cannot be made.
+    // If the stores have an unsupported version, `--replicas` fails instead of being skipped,
+    // because scripts stop a node once this check has passed.
     checks.extend(
         args.replicas
             .map(|count| match unsupported_version(&report.services) {
@@ -255,14 +258,16 @@ impl Health {
         for (node, answer) in &answers {
             match answer {
                 Ok(answer) if (200..300).contains(&answer.status) => healthy += 1,
-                // Another program serves this port, and the user did not ask for a health endpoint.
+                // Without `--health`, a 3xx or 4xx status is not a fault. It means that some other
+                // program serves this port.
                 Ok(answer) if (300..500).contains(&answer.status) && !self.required => {}
                 Ok(answer) => {
                     let line = answer.body.lines().next().unwrap_or_default();
                     let line: String = line.chars().take(60).collect();
                     faults.push(format!("{node} responded with {}: {line}", answer.status));
                 }
-                // The same, or nothing listens there.
+                // Without `--health`, it is not a fault either if the port speaks another protocol,
+                // or if nothing listens on it.
                 Err(HttpGetError::NotHttp { .. } | HttpGetError::Connect { .. })
                     if !self.required => {}
                 Err(error) => faults.push(format!("{node}: {error}")),

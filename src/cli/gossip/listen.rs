@@ -1,4 +1,7 @@
 //! `beamlink gossip listen`: the heartbeats that arrive, and the datagrams that cannot be read.
+//!
+//! To "look" at a node means to check whether a node on this host could dial it: where its name
+//! resolves to, whether its EPMD knows it, and whether its port is open.
 
 use std::collections::HashMap;
 use std::io::{self, IsTerminal};
@@ -19,7 +22,7 @@ use crate::cli::signals::Signals;
 use crate::cli::visit::{Failure, refused, tell};
 use crate::cli::{console, foreign};
 
-/// A node is looked at again after this; its heartbeats come every 2.5 s.
+/// How often the reachability of a node is checked again. Its heartbeats come every 2.5 s.
 const LOOK_AGAIN: Duration = Duration::from_secs(10);
 /// The table on a terminal is drawn anew at this pace.
 const REDRAW: Duration = Duration::from_secs(1);
@@ -94,7 +97,8 @@ async fn listen(settings: Listen, time: Option<Duration>) -> Result<(), Failure>
             None => std::future::pending().await,
         }
     };
-    // A closed pipe (`| head`) is not an error.
+    // Ignore a failed write to stdout. A closed pipe (`| head`) is not an error, and
+    // `console::status` reports any other failure.
     let _ = tokio::select! {
         told = view.run() => told,
         () = end => view.end(),
@@ -192,7 +196,8 @@ impl View {
         if self.way != Way::Terminal {
             return Ok(());
         }
-        // To the top, and away with what was longer before.
+        // Draw over the previous table. `ESC [H` moves the cursor to the top, `ESC [K` erases the
+        // rest of each line, and `ESC [J` erases everything below the new table.
         let table = foreign::lines(&self.table()).replace('\n', "\x1b[K\n");
         console::try_print_bytes(format!("\x1b[H{table}\x1b[J").as_bytes())
     }
@@ -220,7 +225,7 @@ impl View {
 
 type Who = (NodeName, IpAddr);
 
-/// Which nodes are being looked at, and what came of it.
+/// The reachability checks that are running, and the last result for each node.
 struct Looks {
     epmd_port: u16,
     running: JoinSet<(Who, bool, Reach)>,

@@ -14,7 +14,7 @@ use crate::cli::visit::aligned;
 /// One node that is heard, with what else is known of it.
 pub(super) struct Row<'a> {
     pub(super) heard: &'a HeardNode,
-    /// None: it is being looked at.
+    /// Whether the node can be reached from this host. `None` until the first check has finished.
     pub(super) reach: Option<&'a Reach>,
     pub(super) candidates: &'a Candidates,
     pub(super) is_authenticated: bool,
