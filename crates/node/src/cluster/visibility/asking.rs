@@ -19,7 +19,8 @@ use crate::runtime::{DialError, HandshakeFailure, IfAlive, PeerAddress, Runtime}
 use crate::throttle::log_throttled;
 use crate::{NodeName, log};
 
-/// How long a member may take to answer for a new node, before that one is asked itself.
+/// How long a connected member may take to answer for a new node. After that, the new node itself
+/// is asked.
 pub(super) const SECOND_HAND: Duration = Duration::from_millis(500);
 /// How long the hidden node waits for the dial of a peer that has answered it with `nok`.
 const AFTER_NOK: Duration = Duration::from_millis(500);
@@ -31,7 +32,8 @@ impl Visibility {
         peer: &NodeName,
         address: PeerAddress,
     ) {
-        // All guests get a heartbeat at the same time. The delay keeps them from asking together.
+        // Wait for a random time. All guests receive a heartbeat at the same moment, and would
+        // otherwise all ask at once.
         sleep(Duration::from_millis(rand::random_range(0..250))).await;
         let asked = self
             .dial_and_ask(peer, address, AskAs::HiddenNode, false)
@@ -53,15 +55,18 @@ impl Visibility {
             let _asking = Asking::begin(self, peer);
             let asked = self.ask(hidden.runtime(), peer, PeerAddress::Unknown);
             let asked = self.unless_permitted(peer, asked);
-            // After a lost connection, the peer dials again at our next heartbeat.
+            // Do not reconnect if the connection is lost: the peer dials again at our next
+            // heartbeat. If it has closed several connections in a row, try to permit it without an
+            // answer.
             if asked.await.is_err() && self.update(|state, _| state.hung_up(peer)) {
                 self.skip_closing_peer(peer).await;
             }
         }
     }
 
-    /// Asks again over our own connection, if we had to hide and want to become visible. It asks
-    /// the peer that has made us hide, or `peer` if that one is gone.
+    /// Asks again whether this node may become visible, if it had to hide and wants to reappear. It
+    /// uses the node's own connection, and asks the peer that has made it hide, or `peer` if that
+    /// one is not connected.
     pub(in crate::cluster) async fn ask_again(&self, node: &Runtime, peer: &NodeName) {
         let objector = self.state.borrow().objector().cloned();
         let objector = objector.filter(|objector| node.is_connected(objector));
@@ -71,8 +76,8 @@ impl Visibility {
         }
     }
 
-    /// Opens a hidden connection to `peer`, and asks it. If it `checks_type`, it first asks EPMD
-    /// whether `peer` is a BEAM, which costs a look-up.
+    /// Opens a hidden connection to `peer`, and asks it. If `checks_type` is true, it first asks
+    /// EPMD whether `peer` is a BEAM, which costs a look-up.
     pub(super) async fn dial_and_ask(
         self: &Arc<Self>,
         peer: &NodeName,
@@ -81,14 +86,14 @@ impl Visibility {
         checks_type: bool,
     ) -> Result<(), DialError> {
         let stopped = Err(DialError::Stopped { peer: peer.clone() });
-        // The caller may stop polling this future while it holds a lock. So a task does the work,
-        // which ends with the future.
+        // Do the work in a task of its own, because the caller may stop polling this future while
+        // the work holds a lock. Dropping the future drops the `JoinSet`, which aborts the task.
         let (mut task, this, asked) = (JoinSet::new(), self.clone(), peer.clone());
         task.spawn(async move {
             this.unless_permitted(&asked, this.dial(&asked, address, name, checks_type))
                 .await
         });
-        // It has a result unless tokio shuts down.
+        // The task has no result if tokio is shutting down. Report that as `Stopped`.
         let result = task.join_next().await.and_then(Result::ok);
         result.unwrap_or(stopped).inspect_err(|error| {
             self.update(|state, _| {
@@ -108,12 +113,14 @@ impl Visibility {
         name: AskAs,
         checks_type: bool,
     ) -> Result<(), DialError> {
-        // This spares a new node of a known cluster the hidden connection.
+        // First ask a connected member that lists the peer. A new node of a known cluster then
+        // needs no hidden connection.
         self.ask_second_hand(peer).await;
         if self.state.borrow().permits(peer) {
             return Ok(());
         }
-        // A node in C may exit at the end of its first connection.
+        // Do not open a hidden connection if EPMD says that the peer is not a BEAM. A C node may
+        // exit when its first connection closes.
         if checks_type && self.running_node(peer)?.is_foreign(peer, address).await? {
             return Ok(());
         }
@@ -132,7 +139,8 @@ impl Visibility {
                 .map(|info| info.address);
             if self.ask(hidden.runtime(), peer, address).await.is_ok() {
                 if !self.state.borrow().permits(peer) {
-                    // The peer is not a BEAM and cannot decide, so the connection is of no use.
+                    // Close the connection. The peer is not a BEAM and cannot decide, so the
+                    // connection is of no use.
                     hidden.runtime().disconnect(peer);
                 }
                 return Ok(());
@@ -141,8 +149,9 @@ impl Visibility {
             connections += 1;
             self.update(|state, _| state.hung_up(peer));
             if connections >= ATTEMPTS {
-                // The application closes the connections of nodes that it does not know. If it
-                // does so for our own name, too, then it closes all hidden ones.
+                // Give up, because the peer's application closes the connections of nodes that it
+                // does not know. If it does so for our own name too, it closes all hidden
+                // connections and can never be asked, so try to permit it without an answer.
                 if name == AskAs::OwnName && self.skip_closing_peer(peer).await {
                     return Ok(());
                 }
@@ -156,8 +165,8 @@ impl Visibility {
         }
     }
 
-    /// Connects the hidden node `preferred` to `peer`, or else one with another number. Returns the
-    /// one that is connected.
+    /// Connects the hidden node `preferred` to `peer`. If the peer answers `nok`, tries hidden
+    /// nodes with other names instead. Returns the hidden node that is connected.
     ///
     /// A peer that is dialling the name of `preferred` may answer `nok`, and expects its own dial
     /// to succeed. If a firewall drops that dial, the peer refuses the name for 7 s, and again
@@ -170,7 +179,8 @@ impl Visibility {
         name: AskAs,
     ) -> Result<Arc<HiddenNode>, DialError> {
         let runtime = preferred.runtime();
-        // The peer has refused the names of hidden nodes, so another number would not help.
+        // Under our own name, try no other names. The peer has already refused a hidden node, so
+        // another `remsh` name would not help.
         if name == AskAs::OwnName {
             runtime.connect(peer, address).await?;
             return Ok(preferred.clone());
@@ -195,12 +205,13 @@ impl Visibility {
         Err(nok)
     }
 
-    /// Gives a connected member a moment to answer for `peer`.
+    /// Asks a connected member about `peer`, and waits at most `SECOND_HAND` for the answer.
     pub(super) async fn ask_second_hand(&self, peer: &NodeName) {
         let _ = timeout(SECOND_HAND, self.ask_member_about(peer)).await;
     }
 
-    /// Asks a connected member again if it lists `peer`, so that its answer covers that node.
+    /// Picks a connected member at random and, if it lists `peer`, asks it again whether this node
+    /// may be visible. The new answer then covers `peer` too.
     async fn ask_member_about(&self, peer: &NodeName) -> Option<()> {
         let node = self.node.upgrade()?;
         let mut members = node.peers();
@@ -225,7 +236,8 @@ impl Visibility {
         let node = self.running_node(peer)?;
         match (name, self.hidden_node.borrow().clone()) {
             (AskAs::HiddenNode, Some(standing)) => Ok(standing),
-            // A second connection under our own name would make the peer drop the first.
+            // Fail if this node is already connected to the peer. A second connection under our own
+            // name would make the peer drop the first.
             (AskAs::OwnName, _) if node.is_connected(peer) => {
                 Err(DialError::AlreadyConnected { peer: peer.clone() })
             }
@@ -233,14 +245,16 @@ impl Visibility {
         }
     }
 
-    /// Returns this node, or the error for a dial of `peer` after its stop.
+    /// Returns the runtime of this node. If the node has stopped, returns the error for a dial of
+    /// `peer`.
     pub(super) fn running_node(&self, peer: &NodeName) -> Result<Runtime, DialError> {
         let stopped = || DialError::Stopped { peer: peer.clone() };
         self.node.upgrade().ok_or_else(stopped)
     }
 
     /// Asks `peer`, which `over` is connected to, until its answer is final. Fails if that
-    /// connection is lost. After the first time-out, the EPMD at `address` may answer for `peer`.
+    /// connection is lost. After the first timeout, it checks with the EPMD at `address` whether
+    /// `peer` is a BEAM at all.
     async fn ask(
         &self,
         over: &Runtime,
@@ -263,7 +277,8 @@ impl Visibility {
             let mut question = None;
             let answer = match is_beam(over, peer).await {
                 Ok(true) => {
-                    // Other peers must not wait for the time-outs of a silent one.
+                    // Do not take the lock for a silent peer, so that the questions to other peers
+                    // need not wait for its timeouts.
                     if !self.state.borrow().is_silent(peer) {
                         question = Some(self.question.lock().await);
                     }
@@ -271,7 +286,8 @@ impl Visibility {
                     self.admission.ask(self, &node, over, peer).await
                 }
                 Ok(false) => Ok(PeerAnswer::NoBeam),
-                // A node of Ergo offers to run functions, and then ignores each call.
+                // After the first timeout, ask EPMD whether the peer is a BEAM. A node of the Go
+                // framework Ergo offers to run functions, and then ignores each call.
                 Err(RpcError::Timeout(_))
                     if let Some(address) = unchecked.take()
                         && node.is_foreign(peer, address).await == Ok(true) =>
@@ -310,14 +326,15 @@ impl Visibility {
         }
     }
 
-    /// Lets `beam` decide the form of our name if it is the first, and waits until the name stays.
-    /// A node that is about to change its name must not become visible under the old one.
+    /// Compares the form of our name, short or long, with that of `beam` if it is the first BEAM.
+    /// Then waits while this node is about to be renamed, because it must not become visible under
+    /// the old name.
     async fn settle_name(&self, node: &Runtime, beam: &NodeName) {
         self.update(|state, _| state.asks(node.name(), beam));
         self.wait_for(|state| state.renames_like().is_none()).await;
     }
 
-    /// Does what [`Visibility::skip_question`] does for a `peer` that closes hidden connections.
+    /// Logs that `peer` closes hidden connections, and then calls [`Visibility::skip_question`].
     async fn skip_closing_peer(&self, peer: &NodeName) -> bool {
         log_throttled!(
             info,
@@ -330,15 +347,15 @@ impl Visibility {
         self.skip_question(peer).await
     }
 
-    /// Does without the answer of `peer` once our last run is long enough ago, if the rules allow
-    /// that. Returns whether this node may connect to it.
+    /// Waits until the guard time after our previous run is over, and then permits `peer` without
+    /// an answer if the rules allow that. Returns whether this node may connect to it.
     async fn skip_question(&self, peer: &NodeName) -> bool {
         sleep_until(self.config.free_at).await;
         self.update(|state, now| state.skip_question(now, peer))
     }
 }
 
-/// Counts a peer as being asked, until it is dropped.
+/// A guard that marks a peer as being asked until the guard is dropped.
 struct Asking<'a>(&'a Visibility, &'a NodeName);
 
 impl<'a> Asking<'a> {

@@ -74,7 +74,7 @@ impl HiddenNode {
         (HiddenNode { runtime, opened }, events)
     }
 
-    /// Starts a hidden node of `node` that only dials.
+    /// Starts a hidden node for `node` that opens no port, and so can only dial.
     pub(super) fn dialling(node: &Runtime, ask_as: AskAs) -> HiddenNode {
         let name = match ask_as {
             AskAs::HiddenNode => name(rand::random_range(NUMBERS), node.name()),
@@ -83,7 +83,7 @@ impl HiddenNode {
         HiddenNode::dialling_as(node, name)
     }
 
-    /// Starts a hidden node of `node` that only dials, under `name`.
+    /// Starts a hidden node for `node` under `name`. It opens no port, and so can only dial.
     pub(super) fn dialling_as(node: &Runtime, name: NodeName) -> HiddenNode {
         let (runtime, _events) = start_runtime(node, name);
         let opened = None;
@@ -148,7 +148,8 @@ fn start_runtime(node: &Runtime, name: NodeName) -> (Runtime, UnboundedReceiver<
 
 fn name(number: u32, beside: &NodeName) -> NodeName {
     let name = format!("remsh{number}@{}", beside.host());
-    // This fails only if the host leaves no room for `remsh` and the number.
+    // Fall back to the node's own name. That happens only if the host name is so long that `remsh`
+    // and the number do not fit into a node name.
     NodeName::new(&name).unwrap_or_else(|_| beside.clone())
 }
 

@@ -23,14 +23,16 @@ use self::guest::Guest;
 use self::history::{History, Millis, Silence, Source};
 use self::world::World;
 
-/// How much later than a new guest it may be listed.
+/// How much later a peer may list the guest than it would list a newly started one.
 const SOON: Millis = 10_000;
-/// The same, if nothing shows that a peer which refused the guest or kept losing it has changed.
+/// Replaces `SOON` for a peer that has refused the guest or kept losing its connection, if the
+/// guest gets no sign that this peer has changed.
 const UNNOTICED: Millis = 60_000;
-/// A guest that is not listed after this time stays out.
+/// If a peer does not list the guest after this time, the test assumes that it never will.
 const NEVER: Millis = 280_000;
 
-/// A guest beside a silent peer runs for so long, which is longer than its patience.
+/// How long the guest runs if a peer is silent. It is longer than `PATIENCE`, after which the guest
+/// may hide.
 const PATIENT: Millis = 450_000;
 
 static TRACED: LazyLock<Option<u64>> = LazyLock::new(|| variable("HISTORY"));
@@ -77,7 +79,8 @@ fn judge(history: &History) -> Result<(), &'static str> {
         guest.suffer(*change);
     }
     let last_change = guest.world.clone();
-    // The guest may still have to hide, or to change its name, so it runs for a while in any case.
+    // Run for `SOON` even if all peers list the guest, because it may still have to hide or to
+    // change its name.
     guest.run(last_change.now + SOON, |_| false);
     let is_in = |guest: &Guest<'_>| (0..history.peers.len()).all(|at| !is_missed(guest, at));
     guest.run(last_change.now + NEVER, is_in);
@@ -93,7 +96,8 @@ fn judge(history: &History) -> Result<(), &'static str> {
             None => "it stays out, although a BEAM gets in",
         });
     }
-    // A guest that has changed its name since then has no past.
+    // Compare the guest with a new one, unless it has restarted under another name since the last
+    // change. It is then a new guest itself.
     for at in (0..history.peers.len()).filter(|_| guest.started <= last_change.now) {
         let Some(link) = guest.world.links[at].filter(|link| !link.is_hidden) else {
             continue;
@@ -126,7 +130,8 @@ fn is_excused(guest: &Guest<'_>, at: usize) -> bool {
     let (world, history) = (&guest.world, guest.world.history);
     let is_silent = |at: usize| world.has_cookie(at) && world.silence(at).is_some();
     let shows_type = world.silence(at) == Some(Silence::Foreign) && history.peers[at].is_reachable;
-    // Beside ExESDB, any silent node may keep the guest out.
+    // Excuse the guest if this peer is silent, unless its EPMD shows that it is not a BEAM. Once
+    // the guest has met ExESDB, any silent peer is an excuse.
     if is_silent(at) && !shows_type
         || guest.witness.has_met_exesdb() && (0..history.peers.len()).any(is_silent)
     {
@@ -143,7 +148,8 @@ fn is_excused(guest: &Guest<'_>, at: usize) -> bool {
             || world.listed_by(at).into_iter().any(answers_for_it)
     };
     if guest.state.why_hidden().is_some() {
-        // The guest hides until a node with the defect, to which it is connected, admits it.
+        // A hidden guest becomes visible only when a connected node with the defect admits it. So
+        // excuse it if such a cluster objects, or if no such node is connected.
         let is_exesdb = |at: &usize| history.peers[*at].has_defect && world.has_cookie(*at);
         let objects = |at: usize| {
             world.clusters[history.peers[at].cluster]
@@ -154,7 +160,8 @@ fn is_excused(guest: &Guest<'_>, at: usize) -> bool {
         return exesdb.clone().any(objects) || exesdb.all(|at| world.links[at].is_none());
     }
     let (peer, past) = (&history.peers[at], &guest.witness.peers[at]);
-    // A stranger that has failed keeps its long wait, unless it dials the guest.
+    // Excuse the guest if an attempt on a peer that it has only heard has failed. The guest then
+    // waits long before the next attempt, so only a dial by the peer could connect them sooner.
     let is_stranger = match world.links[at] {
         Some(_) => past.was_stranger,
         None => past.is_stranger(),
@@ -174,26 +181,30 @@ fn listed_if_new(guest: &Guest<'_>, last_change: &World<'_>, at: usize) -> Optio
     new.world.is_visible_to(at).then_some(new.world.now)
 }
 
-/// Returns by when the peer `at` must list the guest, if it lists a new one at the time `new`.
+/// Returns the latest time at which the peer `at` must list the guest, given that it would list a
+/// newly started guest at the time `new`.
 fn deadline(guest: &Guest<'_>, at: usize, new: Millis) -> Millis {
     let (peers, past) = (&guest.world.history.peers, &guest.witness.peers[at]);
-    // A lost connection stops dials of that peer, and all heartbeats, for up to 11 s.
+    // Allow 11 s after each lost connection. For that long, the guest may neither dial that peer
+    // nor send heartbeats.
     let guards = guest.witness.peers.iter().map(|past| past.lost_at + 11_000);
     let admissions = guest
         .world
         .clusters
         .iter()
         .filter_map(|cluster| cluster.admitted_at);
-    // A peer that cannot be asked is accepted only 10 s after the start.
+    // Allow 10 s after the guest's start, because it accepts a peer that cannot be asked only then.
     let guards = guards.chain([guest.started + 10_000]);
-    // The pauses between the questions to a silent peer grow to a quarter of its silence.
+    // If the peer was silent, allow for one more pause between two questions. These pauses grow to
+    // a quarter of the time for which it was silent.
     let silence = peers[at]
         .silence
         .filter(|_| guest.world.silence(at).is_none());
     let pause = silence.map(|(_, length)| guest.world.answers_from(at) + length / 4);
     let guards = guards.chain(pause);
     let waits_end = guards.chain(admissions).chain([past.changed_at, new]).max();
-    // A new guest dials a given peer at once. A lost one must first be found for the whole grace.
+    // Add a margin for slow peers. A new guest dials a configured peer at once, whereas look-ups
+    // must find a lost peer for the whole grace period before it is dialled.
     let slowest = peers.iter().map(|peer| peer.latency).max().unwrap_or(0);
     let is_unnoticed = past.was_refusing || past.short_connections > 3;
     waits_end.unwrap_or(new) + 5 * slowest + if is_unnoticed { UNNOTICED } else { SOON }

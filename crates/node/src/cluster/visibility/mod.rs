@@ -11,6 +11,19 @@
 //! these ten seconds are over, and this node still asks those that it finds itself. A node that is
 //! visible already does not wait for that. Guests, and nodes in C and Java, may always connect.
 //!
+//! # Terms
+//! - To *ask* a peer is to call it to find out whether this node may become visible. Its answer
+//!   *covers* the peer and the nodes that it lists.
+//! - A node *restricts* guests if it runs ExESDB or its gateway, which limits when a guest may
+//!   connect or leave.
+//! - An *admission* is the answer of such a cluster that this node may become visible now.
+//! - A peer is *permitted* if this node may connect to it without another question.
+//! - This node is *decided* while it is visible or has had to hide.
+//! - This node *seeks* if it expects a peer that it can ask: it has discovery, configured peers or
+//!   a parent, or it has just restarted.
+//! - A *caller* is a BEAM that dials this node or its hidden node.
+//! - The *form* of a node name is short or long.
+//!
 //! # Who asks
 //! | when | method | over which connection | for how long |
 //! |---|---|---|---|
@@ -67,7 +80,8 @@ use crate::{NodeName, log};
 
 /// How long a peer may take to answer. Usually that takes milliseconds.
 const ANSWER: Duration = Duration::from_secs(2);
-/// How long a caller waits in all if it is being asked. It gives up after its `net_setuptime`, 7 s.
+/// How long a BEAM that dials us waits in total for our decision while we are asking it. The BEAM
+/// itself gives up after its `net_setuptime`, 7 s.
 const LATE_ANSWER: Duration = Duration::from_secs(5);
 /// How often the hidden node dials a peer that closes its connections.
 const ATTEMPTS: usize = 5;
@@ -77,9 +91,10 @@ pub(crate) trait Admission: Send + Sync {
     /// Returns whether a node with these applications restricts guests.
     fn restricts(&self, applications: &[&str]) -> bool;
 
-    /// Asks the BEAM `peer`, which `over` is connected to, and takes the turn for `node` if that is
-    /// needed. It tells `visibility` at once which nodes [restrict](Visibility::restrict) guests.
-    /// `node` is the guest, and `over` is usually its temporary hidden node.
+    /// Asks the BEAM `peer` whether `node` may become visible, and takes the turn for `node` if
+    /// that is needed. `node` is the guest. `over` is the node whose connection to `peer` is used,
+    /// usually the guest's temporary hidden node. As soon as it finds nodes that
+    /// [restrict](Visibility::restrict) guests, it reports them to `visibility`.
     fn ask<'a>(
         &'a self,
         visibility: &'a Visibility,
@@ -99,7 +114,8 @@ pub(crate) trait Admission: Send + Sync {
     ) -> BoxFuture<'a, Option<&'static str>>;
 }
 
-/// Decides whether this node may be visible. Dials, accepts and heartbeats all ask it first.
+/// Decides whether this node may be visible. The node consults it before it dials, accepts a
+/// connection, or announces a name in a heartbeat.
 pub(crate) struct Visibility {
     node: WeakRuntime,
     admission: Box<dyn Admission>,
@@ -109,11 +125,11 @@ pub(crate) struct Visibility {
     listen_at: Option<ListenAt>,
     state: watch::Sender<State>,
     hidden_node: watch::Sender<Option<Arc<HiddenNode>>>,
-    /// Held by the one task that asks. A second task would take our turn for another guest's, and
-    /// wait.
+    /// Held by the task that asks a peer about ExESDB, so that only one task asks at a time. A
+    /// second task would mistake the turn that the first has taken for another guest's, and wait.
     question: Mutex<()>,
-    /// For each peer, held by the one task that asks it under our own name. The peer would drop
-    /// that connection for a second one.
+    /// One lock for each peer, held by the task that asks that peer under our own name. A second
+    /// connection under the same name would make the peer drop the first.
     own_name: std::sync::Mutex<HashMap<NodeName, Arc<Mutex<()>>>>,
 }
 
@@ -147,11 +163,11 @@ impl Visibility {
     }
 
     async fn wait_for(&self, holds: impl FnMut(&State) -> bool) {
-        // The sender lives as long as this does.
+        // Ignore the error. It occurs only if the sender is dropped, and `self` owns the sender.
         let _ = self.state.subscribe().wait_for(holds).await;
     }
 
-    /// Runs `work`, unless this node may connect to `peer` before that has finished.
+    /// Runs `work`, but cancels it and returns `Ok` as soon as this node may connect to `peer`.
     async fn unless_permitted<E>(
         &self,
         peer: &NodeName,
@@ -164,8 +180,8 @@ impl Visibility {
         }
     }
 
-    /// Does what [`Visibility::permit_without_limit`] does, for a caller that waits for the result.
-    /// It gives up if `peer` is silent after [`PATIENCE`].
+    /// Waits like [`Visibility::permit_without_limit`], but fails if `peer` still does not answer
+    /// after [`PATIENCE`]. It is for a dial whose result the program is waiting for.
     pub(crate) async fn permit(
         self: &Arc<Self>,
         peer: &NodeName,
@@ -190,9 +206,9 @@ impl Visibility {
 
     /// Waits until this node may dial `peer`, which is at `address`.
     ///
-    /// There are only two ways to that permission: `peer` or a BEAM that lists it has answered, or
-    /// `peer` or its EPMD has shown that it cannot. After a refusal, this node asks under its own
-    /// name.
+    /// This node gets the permission in only two ways. Either `peer`, or a BEAM that lists it, has
+    /// answered our question. Or `peer`, or its EPMD, has shown that `peer` cannot answer. If
+    /// `peer` refuses the hidden node, this node asks under its own name.
     ///
     /// # Errors
     /// Returns the error of the hidden connection, because a visible one would fail the same way.
@@ -210,8 +226,9 @@ impl Visibility {
                 return Err(error);
             }
             let name = self.state.borrow().ask_as(peer);
-            // An undecided node does without the look-up of the type, which would delay each join.
-            // It catches up on that if the peer does not answer.
+            // Ask EPMD first whether the peer is a BEAM only if this node is already visible or
+            // hidden. Before that, the extra look-up would delay each join, so `ask` makes it only
+            // if the peer does not answer.
             let is_decided = self.state.borrow().is_decided();
             let asked = self.dial_and_ask(peer, address, name, is_decided).await;
             match asked.as_ref().map_err(kind_of) {
@@ -225,49 +242,59 @@ impl Visibility {
         self.unless_permitted(peer, asking).await
     }
 
-    /// Returns whether the BEAM `peer`, which has dialled us and proven the cookie, may connect. It
-    /// waits for the first answer of any peer. Unless an answer covers `peer`, the hidden node
-    /// tries to ask `peer` itself, at `address`.
+    /// Returns whether the BEAM `peer`, which has dialled us and proven the cookie, may connect. If
+    /// this node has just started, it first waits briefly for an answer from any peer. If no answer
+    /// covers `peer`, the hidden node tries to ask `peer` itself, at `address`.
     pub(crate) async fn accepts(self: &Arc<Self>, peer: &NodeName, address: PeerAddress) -> bool {
         let deadline = Instant::now() + LATE_ANSWER;
-        // A peer that keeps us waiting dials at each heartbeat, which blocks its libcluster.
+        // Wait until `LATE_ANSWER` only if no question to this peer was open before this dial. A
+        // peer that never answers dials again at each heartbeat, and each long wait would block its
+        // libcluster process.
         let may_be_late = !self.state.borrow().owes_answer(peer);
         if self.config.seeks {
             let _ = timeout_at(self.begun + ANSWER, self.wait_for(State::has_answer)).await;
         }
         self.confirm_admission().await;
         if !self.state.borrow().asks_caller(Instant::now(), peer) {
-            // An undecided node may still be listed by members. If it cannot dial the caller, and
-            // that does not hear its heartbeats, only they can ever answer for it.
+            // The peer itself is not asked. Before refusing it, ask a connected member that lists
+            // it: even an undecided node may still have visible connections. If we cannot dial the
+            // peer, and it does not hear our heartbeats, only a member can ever answer for it.
             if !self.state.borrow().accepts(Instant::now(), peer) {
                 self.ask_second_hand(peer).await;
             }
             return self.state.borrow().accepts(Instant::now(), peer);
         }
-        // A dial under our own name would collide with the one that is waiting for this decision.
+        // Ask through the hidden node. A dial under our own name would collide with the peer's
+        // dial, which is waiting for this decision.
         let asked = self.dial_and_ask(peer, address, AskAs::HiddenNode, false);
         let mut asked = std::pin::pin!(self.unless_permitted(peer, asked));
-        // A question that is under way counts in the decision, so it is dropped only afterwards.
+        // Only borrow the future, so that the question stays open after the timeout. The decision
+        // below depends on whether the peer still owes an answer.
         let asked_in_time = timeout(ANSWER, &mut asked).await;
-        // Only a peer that is being asked gets more time. With more time to connect, too, a more
-        // distant peer would be refused in the middle of its answer.
+        // Extend the wait to `LATE_ANSWER` only if the hidden node has connected and is already
+        // asking the peer. If connecting got more time too, the question to a more distant peer
+        // would start late, and we would refuse that peer in the middle of its answer.
         if asked_in_time.is_err() && may_be_late && self.state.borrow().owes_answer(peer) {
             let has_answered = matches!(timeout_at(deadline, &mut asked).await, Ok(Ok(())));
-            // If this node must hide, the waiting handshake has offered the wrong flags.
+            // Refuse the peer and dial it back if it has not answered, or if this node must hide.
+            // In the second case, the waiting handshake has offered the flags of a visible node.
             if !has_answered || self.is_hiding() {
                 self.update(|state, _| state.refuse_late_caller(peer));
                 return false;
             }
         }
-        // The peer can be asked under our own name, but only once its dial has ended. A visible
-        // node does without that, because a BEAM's only `Node.connect/1` would fail.
+        // If the peer has refused the hidden node, reject its dial and dial back, because we can
+        // ask it under our own name only after its dial has ended. Skip this if we are already
+        // visible or hidden: a BEAM that calls `Node.connect/1` only once would see that call fail.
         if matches!(asked_in_time, Ok(Err(error)) if is_refusal(&error))
             && !self.state.borrow().is_decided()
         {
             self.update(|state, _| state.call_back(peer));
             return false;
         }
-        // The answer of another cluster must not shorten the peer's time to dial the hidden node.
+        // Wait until the peer is permitted, for at most `ANSWER` after our start. An answer from
+        // another cluster may have ended the first wait above early, and this peer must still get
+        // its full time to dial the hidden node.
         if self.config.seeks {
             let is_permitted = self.wait_for(|state| state.permits(peer));
             let _ = timeout_at(self.begun + ANSWER, is_permitted).await;
@@ -275,13 +302,15 @@ impl Visibility {
         self.update(|state, now| state.decide_on_caller(now, peer, self.listen_at.is_some()))
     }
 
-    /// Notes the connected `beams`, which have proven the cookie.
+    /// Records the connected `beams`, which have proven the cookie. Their names decide whether ours
+    /// has the right form, short or long.
     pub(super) fn met(&self, own: &NodeName, beams: &[NodeName]) {
         self.update(|state, _| state.met(own, beams));
     }
 
-    /// Waits until this node should take the form of another node's name, and returns that name.
-    /// Until [`Visibility::keep_name`] is called, it does not become visible.
+    /// Waits until this node should be renamed because a BEAM has the other form of name, short or
+    /// long, and returns that BEAM's name. This node then does not become visible under its current
+    /// name unless [`Visibility::keep_name`] is called.
     pub(crate) async fn wanted_form(&self) -> Option<NodeName> {
         self.wait_for(|state| state.renames_like().is_some()).await;
         self.state.borrow().renames_like().cloned()
@@ -305,14 +334,16 @@ impl Visibility {
         self.update(|state, _| state.restrict(nodes, |peer| node.is_connected(peer)));
     }
 
-    /// Notes which nodes have answered only a part of a question, and which all of it.
+    /// Marks the `suspected` nodes, which have answered only a part of a question, as possibly
+    /// running ExESDB. Removes that mark from the `answered` nodes, which have answered all of it.
     pub(super) fn suspect(&self, suspected: &[NodeName], answered: &[NodeName]) {
         self.update(|state, _| state.suspect(suspected, answered));
     }
 
     /// Notes that the connected `peer` restricts guests. Returns what users should hear of it.
     pub(super) async fn meet(&self, node: &Runtime, peer: &PeerInfo) -> Option<Event> {
-        // A node that has never been able to ask must stay reachable.
+        // Record the restriction only if this node is already visible or hidden. A node that has
+        // never been able to ask would otherwise refuse all BEAMs, and become unreachable.
         if self.state.borrow().is_decided() {
             self.restrict(node, std::slice::from_ref(&peer.name));
         }
@@ -331,9 +362,9 @@ impl Visibility {
         !self.restricting_peers(node).is_empty()
     }
 
-    /// Returns whether one of `nodes`, which restrict guests, still answers on its visible
-    /// connection. A guest that was frozen or cut off still has connections that its peers gave up
-    /// long ago.
+    /// Returns whether one of `nodes`, which restrict guests, still lists this node. It checks that
+    /// with a call over the visible connection, because a guest that was frozen or cut off still
+    /// has connections that its peers closed long ago.
     pub(super) async fn is_listed(&self, node: &Runtime, nodes: &[NodeName]) -> bool {
         let mut peers = self.restricting_peers(node);
         peers.retain(|peer| nodes.contains(peer));
@@ -344,8 +375,8 @@ impl Visibility {
         !peers.is_empty() && select_ok(peers.iter().map(ping)).await.is_ok()
     }
 
-    /// Gives up each old admission if no node of its cluster lists us now, because another guest
-    /// may have the place.
+    /// Checks each admission that is older than `ARRIVAL`, and discards it if no ExESDB node of
+    /// that cluster lists us any more. Another guest may have become the visible one there.
     async fn confirm_admission(&self) {
         let admissions = self.state.borrow().doubtful_admissions(Instant::now());
         for (admitted, nodes) in admissions {
@@ -424,7 +455,8 @@ impl Visibility {
         self.state.borrow().why_hidden().is_some()
     }
 
-    /// Returns whether the sender of a heartbeat must be [asked](Visibility::ask_discovered).
+    /// Records that discovery has found `node`. Returns whether it must be
+    /// [asked](Visibility::ask_discovered).
     pub(super) fn heard(&self, node: &NodeName) -> bool {
         self.update(|state, _| state.heard(node))
     }
@@ -461,7 +493,9 @@ impl Visibility {
         let Some(hidden) = self.hidden_node.send_replace(None) else {
             return;
         };
-        // It lives on while it asks a silent peer, and the others should not list it for so long.
+        // Close the hidden node's connections to the peers that need no more questions. A task that
+        // still asks a silent peer keeps the hidden node running, and the other peers should not
+        // list it for that long.
         for peer in hidden.runtime().peers() {
             if self.state.borrow().permits(&peer.name) {
                 hidden.runtime().disconnect(&peer.name);

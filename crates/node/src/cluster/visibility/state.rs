@@ -53,25 +53,29 @@ use crate::NodeName;
 use crate::cluster::{Event, NameForm};
 use crate::runtime::DialError;
 
-/// How long a node whose hidden node cannot be dialled waits for a BEAM's heartbeat. Each BEAM
-/// sends a dozen in that time, so the node then announces its own name to be found at all.
+/// How long this node waits for a BEAM's heartbeat if BEAMs cannot dial its hidden node. Each BEAM
+/// sends a dozen in that time. If none arrives, this node announces its own name, because it could
+/// not be found otherwise.
 const UNHEARD: Duration = Duration::from_secs(60);
 /// How long a node waits for its turn before it joins as a hidden node: enough for forty others.
 pub(super) const PATIENCE: Duration = Duration::from_secs(300);
 /// How long this node may take to connect after it was admitted. Peers keep its place for 10 s.
 const ARRIVAL: Duration = Duration::from_secs(7);
-/// How long the hidden node stays after the decision. A BEAM may take its `net_setuptime` to dial.
+/// How long the hidden node keeps running after this node has become visible or hidden. A BEAM that
+/// is dialling the hidden node may need its whole `net_setuptime` for that.
 const LATE_DIALS: Duration = Duration::from_secs(7);
 /// How many senders of heartbeats are asked. Heartbeats are easily forged.
 const MOST_HEARD: usize = 8;
 /// With more restricting nodes than this, those that are not connected are forgotten.
 const MOST_RESTRICTING: usize = 4096;
-/// With more permitted nodes than this, all are forgotten, and are asked again.
+/// If more nodes than this are permitted, all permissions are dropped, and the nodes are asked
+/// again.
 const MOST_PERMITTED: usize = 16_384;
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Config {
-    /// From this time on, our `nodeup` cannot follow the `nodedown` of our last run too closely.
+    /// The end of the guard time after our start. From then on, our `nodeup` cannot follow the
+    /// `nodedown` of our previous run too closely.
     pub(crate) free_at: Instant,
     /// Whether nobody is asked, as for a node that was started as a hidden one.
     pub(crate) is_exempt: bool,
@@ -101,9 +105,10 @@ enum Phase {
 pub(crate) enum PeerAnswer {
     /// The peer is a guest, or is made of `ei` or JInterface. It knows nothing about the cluster.
     NoBeam,
-    /// None of these nodes, the peer and those that it lists, restricts guests.
+    /// Neither the peer nor any node that it lists restricts guests. The list has these nodes.
     Unrestricted(Vec<NodeName>),
-    /// Some of these nodes restrict guests, and they expect this one now.
+    /// The cluster restricts guests, and admits this node now. The list has the peer and the nodes
+    /// that it lists.
     Admitted(Vec<NodeName>),
     /// Not now, for this reason.
     Wait(String),
@@ -118,9 +123,10 @@ pub(crate) enum PeerAnswer {
 pub(super) enum Next {
     Finish,
     Repeat,
-    /// Ask again after this time, or as soon as the connection is lost.
+    /// Ask again after this time, or earlier if the connection is lost.
     Pause(Duration),
-    /// Wait until [`Config::free_at`], and then [do without an answer](State::skip_question).
+    /// Wait until [`Config::free_at`], and then try to
+    /// [permit the peer without an answer](State::skip_question).
     GiveUp,
 }
 
@@ -135,11 +141,14 @@ pub(in crate::cluster) enum Action {
     Hide(Event),
     /// Replace the hidden connections with visible ones.
     Reconnect,
-    /// Tell the user that this BEAM cannot dial us, because its name has the other form.
+    /// Warn the user that this BEAM cannot dial us, because one of the two names is long and the
+    /// other is short.
     WarnOfForm(NodeName),
-    /// Dial this BEAM. Its own dial was refused because it had not been asked, and may be its last.
+    /// Dial this BEAM. We have refused its own dial because we had no answer from it, and it may
+    /// never dial again.
     CallBack(NodeName),
-    /// Give the slot of this peer's dial to others, because the peer may never answer.
+    /// Stop counting the dial of this peer against the limit of concurrent dials, because the peer
+    /// may never answer.
     FreeSlot(NodeName),
 }
 
@@ -156,8 +165,9 @@ pub(super) enum AskAs {
 pub(super) struct State {
     config: Config,
     phase: Phase,
-    /// The nodes to which this one may be visible, each with the time of the answer that says so.
-    /// An answer covers only one cluster, so the nodes with the same time belong together.
+    /// The nodes to which this node may connect visibly, each with the time of the answer that
+    /// permitted it. An answer covers one cluster, so nodes with the same time are in the same
+    /// cluster.
     permitted: HashMap<NodeName, Instant>,
     /// The peer whose answer has made this node hide.
     objector: Option<NodeName>,
@@ -166,9 +176,11 @@ pub(super) struct State {
     /// The name under which BEAMs can dial the hidden node, or since when they cannot.
     registered: Result<NodeName, Instant>,
     stop_hidden_node_at: Option<Instant>,
-    /// The peers that are being asked, or whose answer makes us wait, once for each task.
+    /// The peers that are being asked, including those that have told us to wait. A peer appears
+    /// once for each task that asks it.
     asking: Vec<NodeName>,
-    /// Those of them that have not answered, while this node has met no ExESDB.
+    /// The peers in `asking` that have not answered. A peer is added only while no node is known to
+    /// run ExESDB.
     silent: HashSet<NodeName>,
     /// Whether a peer was found that the hidden node cannot connect to.
     has_failed: bool,
@@ -176,21 +188,26 @@ pub(super) struct State {
     /// What has kept this node from joining at the last attempt.
     obstacle: Option<String>,
     is_leaving: bool,
-    /// The nodes that restrict guests. Once one is known, waiting no longer gives permission.
+    /// The nodes that restrict guests. Once one is known, this node needs an admission before it
+    /// connects to a peer that cannot be asked. Waiting for `free_at` is then not enough.
     restricting: HashSet<NodeName>,
     /// The nodes that have answered only a part of the question, and so may restrict guests.
     suspected: HashSet<NodeName>,
     heard: HashSet<NodeName>,
     /// The peers that have refused the hidden node.
     refusing: HashSet<NodeName>,
-    /// How often in a row each peer has hung up without an answer, or has not run the question.
+    /// For each peer, how many times in a row it has closed the connection without an answer, or
+    /// has refused to run the question.
     hang_ups: HashMap<NodeName, usize>,
-    /// The refusals of heard peers. The first dial of such a peer reports its refusal instead of
-    /// repeating it, because each one costs the peer a line in its log.
+    /// The errors with which discovered peers have refused the hidden node, and when. The first
+    /// dial of such a peer returns the stored error instead of connecting again, because each
+    /// refused connection adds a line to the peer's log.
     unreported: HashMap<NodeName, (Instant, DialError)>,
-    /// `None` until a BEAM has proven the cookie.
+    /// Whether our name has the same form, short or long, as the names of the BEAMs. `None` until a
+    /// BEAM has proven the cookie.
     form: Option<NameForm>,
-    /// For short and for long names, whether a member with that form was ever heard or met.
+    /// Whether a member with a short name (index 0) or a long name (index 1) was ever discovered or
+    /// connected.
     is_form_seen: [bool; 2],
     is_form_reported: bool,
     actions: VecDeque<Action>,
@@ -220,7 +237,8 @@ impl State {
         !self.asking.is_empty()
     }
 
-    /// Returns whether a question to `peer` is open, and `peer` has not hung up on it.
+    /// Returns whether we are asking `peer` and can still expect its answer, because it has neither
+    /// closed the connection nor refused the question.
     pub(super) fn owes_answer(&self, peer: &NodeName) -> bool {
         self.asking.contains(peer) && !self.hang_ups.contains_key(peer)
     }
@@ -240,8 +258,9 @@ impl State {
         self.config.reappears && self.why_hidden().is_some()
     }
 
-    /// Returns the peer that a hidden node should ask again. A node of another cluster would let
-    /// it become visible, and this one would then make it hide again.
+    /// Returns the peer whose answer has made this node hide, which is the one to ask again. A node
+    /// of another cluster would let this node become visible, and that peer would then make it hide
+    /// again.
     pub(super) fn objector(&self) -> Option<&NodeName> {
         self.objector.as_ref()
     }
@@ -255,7 +274,8 @@ impl State {
     }
 
     /// Returns whether `member`, which has a visible connection, may be asked about a node that it
-    /// lists. One that restricts guests admits this node without a turn, because it lists it.
+    /// lists. A member that restricts guests may be asked even if it is not permitted: it already
+    /// lists this node, so it admits this node without taking a turn.
     pub(super) fn may_answer_for_others(&self, member: &NodeName) -> bool {
         self.permits(member) || self.restricts(member)
     }
@@ -268,9 +288,12 @@ impl State {
                 _ if self.permits(peer) => true,
                 _ if !self.may_skip_question(peer) => false,
                 Phase::Undecided => {
-                    // A BEAM that remembers us would have dialled the hidden node by now.
+                    // Accept before `free_at` if BEAMs can dial the hidden node and no question is
+                    // open. A BEAM that remembers our previous run would have dialled the hidden
+                    // node by now.
                     let has_had_its_chance = self.registered.is_ok() && is_idle;
-                    // A node that seeks nobody would never get an answer.
+                    // Also accept if this node does not look for peers, because it would then never
+                    // get an answer.
                     is_free || has_had_its_chance || !self.config.seeks
                 }
                 Phase::Visible => !self.owes_answer(peer),
@@ -280,7 +303,8 @@ impl State {
 
     /// Returns whether the BEAM `peer`, which dials this node, is asked before the decision.
     pub(super) fn asks_caller(&self, now: Instant, peer: &NodeName) -> bool {
-        // Only an answer ends a suspicion, and nothing else may ever ask this peer again.
+        // Ask a suspected peer in any phase, unless it is already being asked. Only an answer that
+        // covers it ends the suspicion, and this dial may be the only occasion to ask it again.
         let is_suspected = self.suspected.contains(peer) && !self.asking.contains(peer);
         match self.phase == Phase::Visible || is_suspected {
             true => !self.is_leaving && !self.permits(peer),
@@ -288,8 +312,9 @@ impl State {
         }
     }
 
-    /// Returns whether this node may connect to `peer` if that cannot be asked. Once it has met a
-    /// node that restricts guests, it needs an admission for that.
+    /// Returns whether this node may connect to `peer` without an answer, if `peer` cannot be
+    /// asked. It may not if `peer` is silent, or is known or suspected to restrict guests. If any
+    /// other node is known to restrict guests, this node needs an admission first.
     fn may_skip_question(&self, peer: &NodeName) -> bool {
         let may_restrict =
             self.restricts(peer) || self.suspected.contains(peer) || self.is_silent(peer);
@@ -298,8 +323,9 @@ impl State {
 
     /// Returns the name that our heartbeats may contain.
     pub(super) fn announced<'a>(&'a self, own: &'a NodeName) -> Option<&'a NodeName> {
-        // A BEAM logs an error at each heartbeat that names a node of the other form. That is the
-        // smaller harm if a member of our own form may need the heartbeat to find us.
+        // Announce no name if the BEAMs have the other form of name, short or long, because they
+        // log an error at each such heartbeat. Accept those errors only if we keep our name and
+        // have seen a member with our form, which may need the heartbeat to find us.
         let is_useless = match self.form {
             Some(NameForm::Rename(_)) => true,
             Some(NameForm::DialOnly(_)) => !self.is_form_seen[usize::from(own.is_long())],
@@ -382,8 +408,8 @@ impl State {
         self.registered = name.ok_or(since.unwrap_or(now));
     }
 
-    /// Notes a heartbeat. Returns whether its sender must be asked. We do not wait for it to dial
-    /// the hidden node, because it may be unable to.
+    /// Records that discovery has found `node`, and returns whether this node must dial and ask it.
+    /// We do not wait for it to dial the hidden node, because it may be unable to.
     pub(super) fn heard(&mut self, node: &NodeName) -> bool {
         self.is_form_seen[usize::from(node.is_long())] |= node.is_of_member();
         let is_wanted = !self.is_decided() && node.is_of_member();
@@ -409,28 +435,32 @@ impl State {
         }
     }
 
-    /// Notes that the dial of `peer` is refused, because the question was not answered in time.
+    /// Queues a dial to `peer`, whose own dial we have refused.
     pub(super) fn call_back(&mut self, peer: &NodeName) {
         self.actions.push_back(Action::CallBack(peer.clone()));
     }
 
-    /// Decides about the BEAM `peer`, which has dialled this node, after the attempt to ask it.
-    /// `can_listen` says whether BEAMs can dial a hidden node.
+    /// Returns whether the BEAM `peer`, which has dialled this node, may connect after the attempt
+    /// to ask it. If it may not, queues a dial to it. `can_listen` says whether BEAMs can dial a
+    /// hidden node.
     pub(super) fn decide_on_caller(
         &mut self,
         now: Instant,
         peer: &NodeName,
         can_listen: bool,
     ) -> bool {
-        // A peer that lets us ask and has not answered in time may run ExESDB.
+        // Refuse a peer that has not answered our open question in time, unless another answer
+        // permits it. Such a peer may run ExESDB.
         let is_late = self.owes_answer(peer);
-        // Only its connection permits the peer. It may have stopped, and its next run may answer.
+        // Do not add the peer to `permitted` here: `connected` does that once the connection is up.
+        // The peer may have stopped meanwhile, and after a restart it may be able to answer.
         if self.accepts(now, peer) && (!is_late || self.permits(peer)) {
             return true;
         }
         self.call_back(peer);
-        // This peer must be asked, and we cannot dial it. So it must dial the hidden node, which
-        // only an undecided node announces. The other peers get some seconds for their dials first.
+        // Become undecided again if this peer must be asked and we cannot dial it. It must then
+        // dial the hidden node, which only an undecided node announces. Do so only after we have
+        // been visible for `ARRIVAL`, so that the other peers have time for their dials.
         let needs_hidden_node = !self.may_skip_question(peer) && self.is_idle_for(peer);
         let is_visible = self.phase == Phase::Visible;
         if is_visible && needs_hidden_node && can_listen && now > self.since + ARRIVAL {
@@ -439,7 +469,8 @@ impl State {
         false
     }
 
-    /// Notes that `peer` lists this node, so that asking it would come too late.
+    /// Permits `peer`, to which a visible connection has come up, if this node is visible. The peer
+    /// already lists this node, so it is too late to ask it.
     pub(super) fn connected(&mut self, now: Instant, peer: &NodeName) {
         if self.phase == Phase::Visible && !self.permits(peer) {
             self.permit(now, vec![peer.clone()]);
@@ -465,14 +496,17 @@ impl State {
             self.restricting.retain(&is_connected);
         }
         for node in nodes.iter().filter(|_| !self.config.is_exempt) {
-            // An earlier answer did not know that, so it must not pass for an admission.
+            // If we learn only now that a node restricts guests, withdraw its permission unless it
+            // is connected. The answer that permitted it did not know of the restriction, and must
+            // not count as an admission.
             if self.restricting.insert(node.clone()) && !is_connected(node) {
                 self.permitted.remove(node);
             }
         }
     }
 
-    /// Notes the answer of `peer`, which was first asked at `begun`.
+    /// Applies the answer of `peer`, which was first asked at `begun`. Returns what the asking task
+    /// does next.
     pub(super) fn answered(
         &mut self,
         now: Instant,
@@ -488,7 +522,8 @@ impl State {
         }
         let next = match answer {
             PeerAnswer::NoBeam => return Next::Finish,
-            // A peer may only have lost the nodes that restrict guests.
+            // Stay hidden if we know nodes that restrict guests. This peer may report none only
+            // because it has lost its connections to them.
             PeerAnswer::Unrestricted(_) if is_hidden && !self.restricting.is_empty() => {
                 self.objector.take_if(|objector| objector == peer);
                 return Next::Finish;
@@ -504,16 +539,19 @@ impl State {
             PeerAnswer::Hide(reason) if is_hidden || !self.permits(peer) => {
                 return self.hide(now, peer, reason);
             }
-            // A peer that is permitted already is asked only for the sake of others.
+            // Do not hide because of a peer that is already permitted. Such a peer was asked only
+            // about other nodes that it lists.
             PeerAnswer::Hide(_) => return Next::Finish,
             _ if self.permits(peer) => return Next::Finish,
-            // This peer will never answer. Unless ExESDB was seen, it is enough to wait until our
-            // last run is long enough ago.
+            // Stop asking, because this peer will never run the question. If it may be permitted
+            // without an answer, it is enough to wait until the guard time after our previous run
+            // is over.
             PeerAnswer::Refused if self.may_skip_question(peer) => {
                 self.hung_up(peer);
                 Next::GiveUp
             }
-            // Only ExESDB says "wait", so this peer has not answered, and is no reason to hide.
+            // Treat this as a timeout, because only ExESDB answers "wait" and no node is known to
+            // run it. Keep asking, and do not hide: a silent peer is no reason for that.
             PeerAnswer::Wait(reason) if self.restricting.is_empty() => {
                 if !was_silent {
                     self.actions.push_back(Action::Explain(reason.clone()));
@@ -536,7 +574,8 @@ impl State {
             }
             PeerAnswer::Refused => Next::Repeat,
         };
-        // One cluster that makes this node wait takes nothing from what another has permitted.
+        // Stay visible if we already are. One cluster that makes this node wait must not cancel the
+        // permissions from another cluster.
         if self.phase != Phase::Visible {
             self.enter(now, Phase::Waiting);
         }
@@ -548,7 +587,8 @@ impl State {
         self.is_leaving = true;
     }
 
-    /// Makes this node visible to `nodes`. Nothing else does.
+    /// Permits visible connections to `nodes`, and enters the phase `Visible`. No other method does
+    /// either.
     fn permit(&mut self, now: Instant, nodes: Vec<NodeName>) {
         self.enter(now, Phase::Visible);
         if self.permitted.len() > MOST_PERMITTED {
@@ -565,7 +605,7 @@ impl State {
         Next::Finish
     }
 
-    /// Changes the phase, and orders the actions that the change needs.
+    /// Changes the phase, and queues the actions that the change needs.
     fn enter(&mut self, now: Instant, phase: Phase) {
         match (&self.phase, &phase) {
             (before, next) if before == next => return,

@@ -9,8 +9,9 @@ use super::{ARRIVAL, Phase, State};
 use crate::NodeName;
 
 impl State {
-    /// Returns the times of the admissions, one for each cluster, and the nodes there that restrict
-    /// guests. Another guest gets the place once all of these have dropped this node.
+    /// Returns the admissions, one for each cluster: the time of each, and the nodes of that
+    /// cluster that restrict guests. Once all of those nodes have lost their connection to this
+    /// node, another guest may become the visible one.
     pub(in crate::cluster::visibility) fn admissions(&self) -> BTreeMap<Instant, Vec<NodeName>> {
         let mut admissions = BTreeMap::<_, Vec<_>>::new();
         for node in &self.restricting {
@@ -21,8 +22,8 @@ impl State {
         admissions
     }
 
-    /// Returns the admissions that are so old that this node must prove that it is still listed
-    /// before it makes another connection.
+    /// Returns the admissions that are older than `ARRIVAL`. Before this node makes another
+    /// connection, it must check that a node of each still lists it.
     pub(in crate::cluster::visibility) fn doubtful_admissions(
         &self,
         now: Instant,
@@ -37,14 +38,16 @@ impl State {
         restricting.any(|node| self.permitted.contains_key(node))
     }
 
-    /// Permits `nodes`, and renews what earlier answers have permitted in their cluster.
+    /// Permits `nodes`. Nodes that earlier answers have permitted in the same cluster get the time
+    /// `now` too, so that they all form one admission.
     pub(super) fn admit(&mut self, now: Instant, nodes: Vec<NodeName>) {
         self.merge(&self.admissions_of(&nodes), now);
         self.permit(now, nodes);
     }
 
-    /// Notes that `peer` lists `nodes`. A node that was alone when it was permitted has then joined
-    /// their cluster, so its restart no longer ends an admission.
+    /// Merges the admissions of `peer` and of the `nodes` that it lists, because they are one
+    /// cluster. A node that was alone when it was permitted has an admission of its own, which its
+    /// restart would end although the rest of the cluster still lists us.
     pub(in crate::cluster::visibility) fn listed_together(
         &mut self,
         peer: &NodeName,
@@ -56,8 +59,9 @@ impl State {
         }
     }
 
-    /// Notes that no restricting node lists this one any more, which ends the admission of the time
-    /// `admitted`. Nothing happens if a later answer has renewed that.
+    /// Ends the admission with the time `admitted`, because none of its restricting nodes lists
+    /// this node any more. If it was the last admission, this node becomes undecided. Does nothing
+    /// if a later answer has renewed the admission.
     pub(in crate::cluster::visibility) fn unlisted(&mut self, now: Instant, admitted: Instant) {
         let before = self.permitted.len();
         self.permitted.retain(|_, at| *at != admitted);
@@ -68,8 +72,8 @@ impl State {
         }
     }
 
-    /// Returns the times of the admissions that cover `nodes`. Only those that restrict guests
-    /// count, because a guest such as this one may be listed in several clusters.
+    /// Returns the times of the admissions that cover `nodes`. It ignores nodes that do not
+    /// restrict guests, because a guest such as this one may be listed in several clusters.
     fn admissions_of<'a>(
         &self,
         nodes: impl IntoIterator<Item = &'a NodeName>,
@@ -79,7 +83,7 @@ impl State {
         times.copied().collect()
     }
 
-    /// Makes one admission, of the time `merged`, out of `admissions`.
+    /// Merges `admissions` into one, by giving all their nodes the time `merged`.
     fn merge(&mut self, admissions: &BTreeSet<Instant>, merged: Instant) {
         for at in self.permitted.values_mut() {
             if admissions.contains(at) {

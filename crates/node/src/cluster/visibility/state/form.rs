@@ -5,7 +5,7 @@ use crate::NodeName;
 use crate::cluster::NameForm;
 
 impl State {
-    /// Returns the BEAM whose form of name this node is about to take.
+    /// Returns the BEAM whose form of name, short or long, this node is about to take.
     pub(in crate::cluster::visibility) fn renames_like(&self) -> Option<&NodeName> {
         match &self.form {
             Some(NameForm::Rename(beam)) => Some(beam),
@@ -13,15 +13,17 @@ impl State {
         }
     }
 
-    /// Notes that `beam` has proven the cookie, and is about to be asked. Only the first one
-    /// decides the form of our name: later, those that are [connected](State::met) do.
+    /// Decides the form of our name from `beam`, which has proven the cookie and is about to be
+    /// asked. Does nothing unless it is the first such BEAM. After that, only
+    /// [connected](State::met) BEAMs decide.
     pub(in crate::cluster::visibility) fn asks(&mut self, own: &NodeName, beam: &NodeName) {
         if self.form.is_none() {
             self.met(own, std::slice::from_ref(beam));
         }
     }
 
-    /// Notes the connected `beams`, which have proven the cookie.
+    /// Decides the form of our name from the connected `beams`, which have proven the cookie. A
+    /// pending rename stays in force.
     pub(in crate::cluster::visibility) fn met(&mut self, own: &NodeName, beams: &[NodeName]) {
         for beam in beams {
             self.is_form_seen[usize::from(beam.is_long())] = true;
@@ -34,7 +36,8 @@ impl State {
         }
     }
 
-    /// Notes that this host has no name of the form that this node was about to take.
+    /// Cancels a pending rename, because this host has no name of the wanted form. This node then
+    /// keeps its name, and dials the BEAMs itself.
     pub(in crate::cluster::visibility) fn keep_name(&mut self) {
         if let Some(beam) = self.renames_like() {
             self.set_form(NameForm::DialOnly(beam.clone()));

@@ -11,9 +11,11 @@ use crate::runtime::DialError;
 
 /// How many peers are remembered that have refused the name of the hidden node.
 const MOST_REFUSALS: usize = 256;
-/// How long the refusal of a heard peer stands for its first dial, which follows within seconds.
+/// How long a stored refusal is returned instead of dialling the peer. The first dial of a
+/// discovered peer follows within seconds.
 const RECENT: Duration = Duration::from_secs(10);
-/// A peer that hangs up so often in a row does it on purpose, and has not merely crashed.
+/// After this many closed connections in a row, we assume that the peer closes them on purpose and
+/// has not merely crashed.
 const MOST_HANG_UPS: usize = 3;
 
 impl State {
@@ -24,9 +26,10 @@ impl State {
         }
     }
 
-    /// Returns whether a peer that has refused `name` for the reason `kind` is asked again at once,
-    /// under our own name. That costs it a second line in its log. A cookie is most often just
-    /// wrong, unless another peer has accepted it.
+    /// Returns whether to ask again at once under our own name, after a peer has refused `name` for
+    /// the reason `kind`. A second refusal adds a second line to the peer's log. So a refused
+    /// cookie is retried only if this node is already visible or hidden: unless another peer has
+    /// accepted the cookie, it is most often just wrong.
     pub(in crate::cluster::visibility) fn tries_own_name(
         &self,
         name: AskAs,
@@ -43,8 +46,8 @@ impl State {
         }
     }
 
-    /// Notes that `peer` has ended a question without an answer. Returns whether it does so on
-    /// purpose.
+    /// Counts that `peer` has ended a question without an answer. Returns whether it has done that
+    /// often enough in a row to be doing it on purpose.
     pub(in crate::cluster::visibility) fn hung_up(&mut self, peer: &NodeName) -> bool {
         if self.hang_ups.len() > MOST_REFUSALS {
             self.hang_ups.clear();
@@ -54,14 +57,16 @@ impl State {
         *count >= MOST_HANG_UPS
     }
 
-    /// Notes that the dial of `peer` is refused after a longer wait. It did not hang up on purpose
-    /// if it did so that late, so it still owes an answer at its next dial.
+    /// Queues a dial to `peer`, whose own dial we have refused after the extended wait for its
+    /// answer. Also forgets its hang-ups: a peer that closes the connection that late does not do
+    /// it on purpose, so it still owes an answer at its next dial.
     pub(in crate::cluster::visibility) fn refuse_late_caller(&mut self, peer: &NodeName) {
         self.hang_ups.remove(peer);
         self.call_back(peer);
     }
 
-    /// Keeps the refusal of a heard `peer` for its first dial.
+    /// Stores the error with which the discovered `peer` has refused the hidden node, so that the
+    /// first dial of `peer` can return it without connecting again.
     pub(in crate::cluster::visibility) fn keep_unreported(
         &mut self,
         now: Instant,
@@ -73,7 +78,8 @@ impl State {
         }
     }
 
-    /// Returns the refusal of `peer`, unless it is so old that the peer may have restarted.
+    /// Removes and returns the stored refusal of `peer`. Returns `None` if the refusal is so old
+    /// that the peer may have restarted since.
     pub(in crate::cluster::visibility) fn take_unreported(
         &mut self,
         now: Instant,
@@ -83,7 +89,8 @@ impl State {
         (now <= at + RECENT).then_some(error)
     }
 
-    /// Notes that our cookie or certificate has changed, so that earlier refusals say nothing.
+    /// Forgets all refusals, and which discovered peers were asked, because our cookie or
+    /// certificate has changed.
     pub(in crate::cluster::visibility) fn credentials_changed(&mut self) {
         self.refusing.clear();
         self.unreported.clear();

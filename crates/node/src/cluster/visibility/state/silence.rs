@@ -15,7 +15,8 @@ use tokio::time::Instant;
 use super::{Action, MOST_RESTRICTING, Next, Phase, State};
 use crate::NodeName;
 
-/// The longest pause between two questions to a silent peer. Each may leave a process there.
+/// The longest pause between two questions to a silent peer. The pauses grow, because each
+/// unanswered question may leave a process on the peer.
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 
 impl State {
@@ -23,18 +24,22 @@ impl State {
         self.silent.contains(peer)
     }
 
-    /// Returns whether a peer is being asked that is neither silent nor likely to become so.
+    /// Returns whether we are asking a peer that is likely to answer. Silent peers do not count.
+    /// Nor do suspected ones while no node is known to run ExESDB, because they are likely to
+    /// become silent.
     pub(super) fn expects_answer(&self) -> bool {
         let may_hang = |peer| self.restricting.is_empty() && self.suspected.contains(peer);
         (self.asking.iter()).any(|peer| !self.is_silent(peer) && !may_hang(peer))
     }
 
-    /// Returns whether no question is open that the BEAM `caller` should wait for.
+    /// Returns whether no open question should delay the decision about the BEAM `caller`: we are
+    /// not asking `caller`, and expect no answer from another peer.
     pub(super) fn is_idle_for(&self, caller: &NodeName) -> bool {
         !self.expects_answer() && !self.asking.contains(caller)
     }
 
-    /// Notes which nodes have answered only a part of a question, and which all of it.
+    /// Marks the `suspected` nodes, which have answered only a part of a question. Removes that
+    /// mark from the `answered` nodes, which have answered all of it.
     pub(in crate::cluster::visibility) fn suspect(
         &mut self,
         suspected: &[NodeName],
@@ -47,11 +52,13 @@ impl State {
         self.suspected.extend(suspected.iter().cloned());
     }
 
-    /// Notes that `peer`, which was first asked at `begun`, has still not answered.
+    /// Marks `peer` as silent, and frees the slot of its dial. Returns the pause before the next
+    /// question: a quarter of the time since the first one at `begun`, up to `LONGEST_PAUSE`.
     pub(super) fn bear_silence(&mut self, now: Instant, begun: Instant, peer: &NodeName) -> Next {
         self.silent.insert(peer.clone());
         self.actions.push_back(Action::FreeSlot(peer.clone()));
-        // An undecided node would soon accept the peer's own dial without an answer.
+        // Leave the phase `Undecided`, in which this node would soon accept the peer's own dial
+        // without an answer.
         if self.phase == Phase::Undecided {
             self.enter(now, Phase::Waiting);
         }
