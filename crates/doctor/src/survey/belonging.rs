@@ -9,6 +9,11 @@
 //! it, and it has another basename, so it is a stranger. `shop@c` refuses the cookie too, but
 //! differs in nothing else, so it is examined as a member with a fault. It may still be a staging
 //! node, so the advice to give it the cookie states that condition.
+//!
+//! A *certain member* is a node that `certain_members` returns. An *untied* node is one that no
+//! connection, configuration or store links to a certain member. A *stranger* is a node that this
+//! module judges to belong to another cluster or application. A *namesake* of a node is another
+//! node with the same basename, which is the part before the `@`.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -27,13 +32,14 @@ use crate::heartbeats::{Key, Reason};
 /// Whether a node belongs to the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Belonging {
-    /// Whatever keeps it apart is a fault.
+    /// The node is a member, so anything that keeps it from connecting is reported as a problem.
     Member(Tie),
-    /// It was a member, has stopped, and no other member misses it.
+    /// The node was a member and has stopped, and no other node lists or dials it.
     Departed,
-    /// It is examined as a member, but a remedy that lets it join comes with a warning.
+    /// The node is examined as a member, but may belong to another cluster. A remedy that would let
+    /// it join comes with a warning.
     Doubtful(Difference),
-    /// It is only mentioned.
+    /// The node belongs to another cluster or application. The report only mentions it.
     Stranger(Difference),
 }
 
@@ -42,9 +48,10 @@ pub(crate) enum Belonging {
 pub(crate) enum Tie {
     Named,
     WasConnected,
-    /// A connection, a configuration or a store ties it to a certain member.
+    /// A connection, a configuration or a store links the node to a certain member.
     Linked,
-    /// Nothing suggests a second cluster, but nothing rules it out.
+    /// The node is assumed to be a member. Nothing suggests that it belongs to a second cluster,
+    /// although nothing rules that out.
     Unsuspected,
 }
 
@@ -53,9 +60,9 @@ pub(crate) enum Tie {
 struct Evidence {
     /// The user has named it, or a source that the user gave lists it.
     is_named: bool,
-    /// It answered in an earlier round, or was a peer of the node that looks.
+    /// It answered in an earlier round, or was a peer of the running node that takes the survey.
     was_connected: bool,
-    /// Nothing has ever tied it to the members, although we have met it before.
+    /// We have met it before, but nothing has ever linked it to a certain member.
     is_untied: bool,
     /// It is among the [`certain_members`].
     is_certain: bool,
@@ -63,12 +70,13 @@ struct Evidence {
     is_unlisted: bool,
     /// A strategy of another node dials it.
     is_dialled: bool,
-    /// It does not run any more, as far as its host or the members' source can tell.
+    /// It has stopped running, judging by the answer of its host. A silent host counts only if the
+    /// other nodes find their peers through DNS or Kubernetes.
     has_stopped: bool,
-    /// Nothing comes back from its host.
+    /// Its host does not answer at all, not even with a refusal.
     is_silent: bool,
     is_heard: bool,
-    /// A member that is not its peer has the same name before the `@`.
+    /// Another node that has answered has the same basename, and does not list this one.
     has_namesake: bool,
     refuses_cookie: bool,
     has_other_secret: bool,
@@ -76,15 +84,18 @@ struct Evidence {
     has_other_gossip: bool,
     /// It has no peer, no store and no strategy, while another node has a peer or a strategy.
     is_standalone: bool,
-    /// Another node has a peer or a strategy, so there is a cluster to be a stranger to.
+    /// Its name is that of a regular member, and another node has a peer or a strategy. Without
+    /// such a node there would be no cluster for it to be a stranger to.
     is_beside_cluster: bool,
-    /// It has peers that it did not find by gossip, or is one of several that refuse the cookie of
-    /// several members.
+    /// It seems to have a cluster of its own. If it has answered, it has peers although it does not
+    /// gossip. Otherwise it is one of several nodes that refuse our cookie, while several certain
+    /// members accept it.
     has_own_peers: bool,
 }
 
 impl Evidence {
-    /// One difference alone may be a fault, so a stranger has two.
+    /// Decides whether the node belongs to the cluster. A stranger must differ from the members in
+    /// two ways, because a single difference may be a misconfigured member.
     #[rustfmt::skip]
     fn verdict(self) -> Belonging {
         use Belonging::{Departed, Doubtful, Member, Stranger};
@@ -124,11 +135,15 @@ impl Evidence {
         let stopped = node.and_then(Examined::stopped);
         let is_silent = stopped.is_some_and(|(_, obstacle)| obstacle.is_of_silent_host())
             || survey.on_silent_hosts.contains(name);
-        // DNS and Kubernetes stop listing a node that was removed, whose address is then silent.
+        // Check whether a strategy gets its nodes from DNS or Kubernetes. Those stop listing a node
+        // that was removed, and its address is then silent. So with such a source, `has_stopped`
+        // below also accepts a silent host as a sign that the node has stopped.
         let has_source = wishes().any(|wish| matches!(wish.wants, Wants::Addresses(_)));
         let lists =
             |other: &Examined| other.lists(name) || ties(other, survey).any(|tied| tied == name);
-        // LocalEpmd and ErlangHosts want every name, but a node with peers does not need this one.
+        // LocalEpmd and ErlangHosts (`Wants::Present`) dial every name that EPMD lists, even those
+        // of other applications. Count such a dial only if the dialling node has no peers, or if
+        // the dialled node has answered us.
         let dials = |other: &Examined| {
             other.wishes(&survey.services).any(|wish| {
                 let is_sure = other.is_alone() || !matches!(wish.wants, Wants::Present(_));
@@ -142,7 +157,9 @@ impl Evidence {
             Some(node) => !node.is_alone() && !node.gossips(),
             None => refusing.contains(&name) && refusing.len() > 1 && members.clone().count() > 1,
         };
-        // A key that comes from the cookie is no second difference.
+        // AuthenticatedGossip can derive its key from the cookie. If the other cookie explains the
+        // unreadable heartbeats, do not count the secret as a second difference, unless the node
+        // also has peers of its own.
         let has_other_secret = has_other_secret(name, address, survey)
             && (has_own_peers || !node.is_some_and(|node| survey.has_key_of_other_cookie(node)));
         let is_beside_cluster = answered().any(|other| seeks_peers(other, survey));
@@ -185,7 +202,8 @@ pub(crate) fn judge(survey: &Survey) -> impl Fn(&NodeName) -> Belonging {
     move |name| Evidence::of(name, survey, &certain).verdict()
 }
 
-/// Leaves only members in `nodes`, including the doubtful ones.
+/// Leaves only the members in `survey.nodes`, including the doubtful ones. Moves departed nodes and
+/// strangers to their own lists, and drops the names that stand for no missing node.
 pub(super) fn separate(survey: &mut Survey) {
     let needless = survey.nodes.iter().filter(|node| is_needless(node, survey));
     let mut removed = Vec::from_iter(needless.map(|node| node.node.clone()));
@@ -251,7 +269,8 @@ fn certain_members(survey: &Survey) -> BTreeSet<&NodeName> {
     loop {
         let before = members.len();
         for node in &survey.nodes {
-            // A node that is dialled and has the cookie joins without any advice of ours.
+            // Also tie `node` to each node that it dials and that has answered us. Such a node has
+            // the cookie, so it will join without any advice from the doctor.
             let dialled = survey.nodes.iter().filter(|other| other.facts.is_some());
             let dialled = dialled
                 .map(|other| &other.node)
@@ -273,7 +292,8 @@ fn ties<'a>(node: &'a Examined, survey: &'a Survey) -> impl Iterator<Item = &'a 
     let named = named.filter(|wish| matches!(wish.wants, Wants::Named(_)));
     let mnesia = survey.services.get(&node.node);
     let mnesia = mnesia.and_then(|services| services.mnesia.as_ref());
-    // A guest can be connected to two clusters.
+    // Ignore connections to and from guests. A guest can be connected to two clusters, so its
+    // connections do not show that two nodes belong together.
     let listed = node.listed().filter(|_| !node.is_guest());
     let (listed, is_guest) = (listed.unwrap_or_default().iter(), survey.guests());
     listed
@@ -284,7 +304,8 @@ fn ties<'a>(node: &'a Examined, survey: &'a Survey) -> impl Iterator<Item = &'a 
         .filter(|other| **other != node.node)
 }
 
-/// Returns whether `node` has a peer or a strategy, or did not say.
+/// Returns whether `node` has a peer or a discovery strategy. Also returns true if its strategies
+/// are unknown.
 fn seeks_peers(node: &Examined, survey: &Survey) -> bool {
     let wishes = survey
         .services
@@ -309,8 +330,8 @@ fn gossip_differs(one: &Examined, other: &Examined, survey: &Survey) -> bool {
     !is_unknown(one) && !is_unknown(other) && settings(one) != settings(other)
 }
 
-/// Returns whether its heartbeats cannot be decrypted with any known secret, or are plain where
-/// ours are encrypted.
+/// Returns whether the heartbeats of the node `name` cannot be decrypted with any known secret, or
+/// are unencrypted although an examined node has a gossip secret.
 fn has_other_secret(name: &NodeName, address: Option<IpAddr>, survey: &Survey) -> bool {
     let all = survey.nodes.iter();
     let mut gossip = all.filter_map(|node| node.facts.as_ref()?.gossip.as_ref());

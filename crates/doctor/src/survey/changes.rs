@@ -7,7 +7,8 @@ use crate::NodeName;
 use crate::otp::erpc::Script;
 use crate::term::Atom;
 
-/// The longest time for one call, so that nothing stays on the node if the doctor is stopped.
+/// The longest time for which one call watches the node. A longer watch is split into several
+/// calls, so that no script keeps running on the node for long if the doctor is stopped.
 const LONGEST: Duration = Duration::from_secs(5);
 
 /// What happened to the connections of a node.
@@ -15,7 +16,7 @@ const LONGEST: Duration = Duration::from_secs(5);
 pub(super) struct Changes {
     /// Each loss of a peer, with the `nodedown_reason`.
     pub(super) losses: Vec<(NodeName, String)>,
-    /// Its peers at the end.
+    /// The node's peers when the watch ended.
     pub(super) nodes: Vec<NodeName>,
 }
 

@@ -29,17 +29,20 @@ pub struct Survey {
     pub refused: Vec<Refused>,
     /// The nodes that the user has named, or that the user's sources list.
     pub(crate) named: Vec<NodeName>,
-    /// These, and the nodes that have been connected: in an earlier round, or to a running node.
+    /// The nodes of `named`, and those that were connected before: to the doctor in an earlier
+    /// round, or to the running node that takes the survey.
     pub(crate) expected: Vec<NodeName>,
-    /// Those of `expected` that nothing has tied to the members so far.
+    /// The nodes of `expected` that no connection, configuration or store has linked to a certain
+    /// member so far.
     pub(crate) untied: Vec<NodeName>,
-    /// Whether the nodes were asked whom they want.
+    /// Whether the nodes were asked for their discovery strategies (`Services::wishes`).
     pub(crate) has_wishes: bool,
-    /// The members that the EPMD of a node's host lists, if that node is not among them.
+    /// For each node that the EPMD of its host does not know, the names that this EPMD lists
+    /// instead. Remote shells and guests are left out.
     pub(crate) registered_instead: BTreeMap<NodeName, Vec<String>>,
     /// Nodes of other clusters on the same network.
     pub(crate) other_clusters: Vec<(Examined, Difference)>,
-    /// The members of earlier rounds that have stopped, and that no member misses.
+    /// The members of earlier rounds that have stopped, and that no other node lists or dials.
     pub(crate) departed: Vec<NodeName>,
     /// The attempts of nodes to reach each other.
     pub(crate) probes: Vec<Probe>,
@@ -51,9 +54,9 @@ pub struct Survey {
     pub(crate) via_errors: BTreeMap<NodeName, crate::node::ViaError>,
     /// The gossip settings of this host, if we listened for heartbeats.
     pub(crate) settings: Option<Gossip>,
-    /// Whether these settings choose AuthenticatedGossip.
+    /// Whether this host is configured for AuthenticatedGossip instead of Gossip.
     pub(crate) is_gossip_authenticated: bool,
-    /// Their further addresses.
+    /// The addresses at which this host is configured to gossip, besides the one in `settings`.
     pub(crate) gossip_also_at: Vec<Ipv4Addr>,
     /// The name of the host from which we look.
     pub(crate) host_name: String,
@@ -66,9 +69,11 @@ pub struct Survey {
     /// Whether a running node made it. Such a node does not visit the senders of heartbeats that it ignores: those under
     /// another secret, and plain ones if it has a secret.
     pub(crate) is_from_inside: bool,
-    /// Whether the settings of that node, or of the doctor, show ExESDB.
+    /// Whether the settings of the running node or the doctor that takes the survey indicate that
+    /// the cluster runs ExESDB.
     pub(crate) expects_exesdb: bool,
-    /// The nodes that do not answer a running node, and whose hosts do not answer it either.
+    /// The nodes that do not answer the running node that takes the survey, and whose host does not
+    /// answer its EPMD lookup either.
     pub(crate) on_silent_hosts: Vec<NodeName>,
     /// The addresses on which we could not listen for heartbeats.
     pub(crate) not_listening: Vec<ListenError>,
@@ -94,7 +99,8 @@ impl Survey {
         self.services.get(&node.node)?.authenticated.as_ref()
     }
 
-    /// Returns the settings of its AuthenticatedGossip, or those of its Gossip. It may run both.
+    /// Returns the settings of the AuthenticatedGossip strategy of `node` if `is_authenticated`,
+    /// and otherwise those of its Gossip strategy. A node may run both.
     pub(crate) fn gossip<'a>(
         &'a self,
         node: &'a Examined,
@@ -108,7 +114,9 @@ impl Survey {
         }
     }
 
-    /// Returns whether the cookie that `node` refuses explains why its heartbeats are unreadable.
+    /// Returns whether `node` refuses our cookie, and its other cookie also explains why we cannot
+    /// decrypt its heartbeats. AuthenticatedGossip derives its key from the cookie if it has no
+    /// secret.
     pub(crate) fn has_key_of_other_cookie(&self, node: &Examined) -> bool {
         let mut members = self.nodes.iter().filter_map(|node| self.gossip(node, true));
         node.refuses_cookie()
@@ -130,7 +138,8 @@ impl Survey {
     /// Returns whether any node accepts our cookie.
     pub(crate) fn has_peer(&self) -> bool {
         let mut nodes = self.nodes.iter();
-        // The surveying node itself has no address here.
+        // Require an address or a `--via` connection, to skip the running node that takes the
+        // survey. That node is in `nodes` too, but without an address.
         nodes.any(|node| {
             node.is_connected() && (node.reach.address.is_some() || node.is_behind_via())
         })

@@ -29,9 +29,10 @@ use crate::runtime::PeerInfo;
 const IDENTITY_PERIOD: Duration = Duration::from_secs(20);
 /// Heartbeats that arrived longer ago are not reported.
 const RECENT: Duration = Duration::from_secs(60);
-/// The time limit for the EPMD of a host.
+/// The time limit for the EPMD lookup that tests whether a host still answers.
 const HOST_LIMIT: Duration = Duration::from_secs(1);
-/// The time limit for Swarm, whose tracker gets 3 s of it.
+/// The time limit for asking a peer about Swarm. The peer waits up to 3 s of that time for Swarm's
+/// tracker.
 const SWARM_LIMIT: Duration = Duration::from_secs(4);
 /// The highest number of nodes without a connection in a survey. Anybody can make up names.
 const MOST_REFUSED: usize = 64;
@@ -63,7 +64,8 @@ const MOST_REFUSED: usize = 64;
 pub struct ConnectedPeers {
     observer: Observer,
     known: HashMap<NodeName, Identity>,
-    /// The nodes that have been peers, as long as the running node knows them.
+    /// The nodes that are or were peers. Each is kept as long as the running node's overview has
+    /// it.
     former: BTreeSet<NodeName>,
     /// See [`Survey::untied`].
     untied: Vec<NodeName>,
@@ -118,7 +120,8 @@ impl ConnectedPeers {
     /// [`NodeName::is_of_member`] is true. Must be called in a Tokio runtime.
     pub async fn ask(&mut self) -> PeerAnswers {
         let peers = self.observer.runtime().peers().into_iter();
-        // Nodes in C and Java never answer.
+        // Note which peers support remote calls, because only those can be reported as
+        // unresponsive. Nodes written in C or Java lack the `SPAWN` flag, and never answer.
         let can_spawn = peers
             .clone()
             .filter(|peer| peer.flags.contains(Flags::SPAWN));
@@ -161,8 +164,9 @@ impl ConnectedPeers {
         all
     }
 
-    /// Asks the hosts of the peers that did not answer, and of the nodes that were lost or could
-    /// not be dialled. A frozen or stopped node has a host that answers.
+    /// Returns the nodes whose whole host is silent, among the peers that did not answer and the
+    /// nodes that were lost or could not be dialled. It asks the EPMD port of each host. If only
+    /// the node is frozen or stopped, the host still answers or refuses the connection.
     async fn on_silent_hosts(
         &self,
         answers: &PeerAnswers,

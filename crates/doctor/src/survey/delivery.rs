@@ -16,15 +16,16 @@ use crate::interfaces::interface_towards;
 /// How long a heartbeat needs at most to reach the sockets of all nodes.
 const SETTLE: Duration = Duration::from_millis(50);
 
-/// Reads the gossip sockets of the nodes again, to see which heartbeats got through. `home` are the
-/// addresses of this host.
+/// Reads the counters of the nodes' gossip sockets a second time, to see which heartbeats got
+/// through. `home` has the addresses of this host.
 pub(super) async fn compare(
     visits: impl Iterator<Item = &Visit>,
     recording: &Recording,
     secrets: &Candidates,
     home: &[IpAddr],
 ) -> Vec<NodeTraffic> {
-    // A heartbeat that arrives later may have reached a socket that was already read.
+    // Compare only the heartbeats that have arrived here by now, and give them time to reach the
+    // nodes. A later one may reach a node after we have read the counters of its socket.
     let until = Instant::now();
     tokio::time::sleep(SETTLE).await;
     let readings = visits.filter_map(|visit| {
@@ -74,8 +75,9 @@ pub(super) async fn compare(
 /// Returns whether `node` is outside of the networks of this host, whose addresses are `home`.
 fn is_distant(node: &Examined, home: &[IpAddr]) -> bool {
     let mut addresses = node.own_addresses();
-    // All hosts with Docker have one network in common, so the address that we dialled counts
-    // first. If that is one of this host, it may be the near end of a tunnel.
+    // Judge by the address that we dialled, and only otherwise by the node's own addresses. Those
+    // can mislead, because all hosts with Docker have one network in common. Do not use the dialled
+    // address if it belongs to this host: it may be the local end of a tunnel.
     addresses.retain(|ip| ip.is_ipv4() && !ip.is_loopback());
     match node.reach.address {
         Some(ip) if ip.is_ipv4() && !node.is_reached_at(home) => interface_towards(ip).is_none(),

@@ -8,7 +8,8 @@ use super::peer::Peer;
 use super::services::Services;
 use super::stores::{Stores, stores, streams};
 
-/// A node needs less than this to leave a store, or to be added to it.
+/// The pause before the nodes are asked again. It is longer than a node needs to leave a store, or
+/// to be added to one.
 const CHANGE: Duration = Duration::from_millis(700);
 
 /// Asks the nodes again while they disagree about the members of a store, until they say the same

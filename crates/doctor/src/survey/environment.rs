@@ -16,9 +16,9 @@ const ADDRESS: &str = "EX_ESDB_GOSSIP_MULTICAST_ADDR";
 /// The first variable that is set counts.
 const PORTS: [&str; 2] = ["EX_ESDB_CLUSTER_PORT", "GOSSIP_PORT"];
 const INTERFACE: &str = "EX_ESDB_CLUSTER_INTERFACE";
-/// The variables that may travel in the clear.
+/// The variables that hold no secret, so that a node may send their values unencrypted.
 const NAMES: [&str; 4] = [ADDRESS, PORTS[0], PORTS[1], INTERFACE];
-/// Kubernetes sets this in each container.
+/// A variable that Kubernetes sets in each container. It shows that the node runs in a pod.
 const KUBERNETES: &str = "KUBERNETES_SERVICE_HOST";
 
 /// The environment variables that configure ExESDB's gossip on a node. The secret is shown only as
@@ -40,7 +40,7 @@ struct StartFlags {
 
 impl StartFlags {
     async fn ask(peer: Peer<'_>) -> StartFlags {
-        // The function ignores its arguments.
+        // `listen_port_please/2` ignores its arguments, so pass placeholders.
         let any = vec![Term::charlist("node"), Term::charlist("host")];
         let (long_names, port) = tokio::join!(
             peer.get("net_kernel", "longnames", vec![]),
@@ -53,7 +53,7 @@ impl StartFlags {
                 Some("false") => Some(false),
                 _ => None,
             },
-            // Port 0 means that EPMD is asked.
+            // Treat port 0 as no fixed port. It means that the node asks EPMD for its peers' ports.
             peer_port: port
                 .and_then(|port| u16::try_from(port).ok())
                 .filter(|port| *port != 0),
@@ -71,7 +71,7 @@ impl PartialEq for Environment {
 impl Eq for Environment {}
 
 impl Environment {
-    /// Asks for the variable with the secret.
+    /// Asks the node for the value of `EX_ESDB_CLUSTER_SECRET`, which it returns encrypted.
     pub(super) async fn ask_secret(peer: Peer<'_>) -> Result<Option<GossipSecret>, Cause> {
         let value = secrets::variable(peer, SECRET).await?;
         Ok(value.map(GossipSecret::new))
@@ -81,13 +81,14 @@ impl Environment {
         Environment { secret, ..self }
     }
 
-    /// Asks for everything but the secret.
+    /// Asks the node for its start flags, and for all variables except the secret.
     pub(super) async fn ask(peer: Peer<'_>) -> Environment {
         let names = Vec::from_iter(NAMES.into_iter().chain([KUBERNETES]).map(Term::charlist));
         let (values, flags) =
             tokio::join!(peer.map(("os", "getenv"), names), StartFlags::ask(peer));
         let values = values.unwrap_or_default();
-        // `os:getenv/1` returns `false` for a variable that is not set.
+        // Skip a variable that is empty or not set. `os:getenv/1` returns the atom `false` for the
+        // latter.
         let set = |(name, value): (&'static str, &Term)| match value {
             Term::Atom(_) => None,
             value => Some((name, text(value).filter(|value| !value.is_empty())?)),

@@ -105,7 +105,7 @@ impl Facts {
         self.machine.as_deref() == Some("BEAM")
     }
 
-    /// Returns whether it has started a moment ago, so that its stores and its Swarm cannot be
+    /// Returns whether the node has started so recently that its stores and its Swarm cannot be
     /// judged yet.
     pub(crate) fn is_starting(&self) -> bool {
         self.uptime.is_some_and(|uptime| uptime < STARTING)

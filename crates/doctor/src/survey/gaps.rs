@@ -1,16 +1,21 @@
 //! What a node has left unanswered.
+//!
+//! A *gap* is a topic, such as its cookie or its limits, about which a node gave no usable answer
+//! although it answered other questions.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use super::peer::Unknown;
 
-/// The topics of public fields that are unknown, each with the cause.
+/// The topics about which a node gave no usable answer, each with the cause. The public fields for
+/// these topics are empty, and cannot themselves express "unknown".
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Gaps(pub(crate) BTreeMap<Topic, Cause>);
 
 impl Gaps {
-    /// Returns the value for a public field about `topic`, and notes if it is unknown.
+    /// Returns the value in `answer`. If `answer` is an error, records its cause under `topic` and
+    /// returns the default value.
     pub(super) fn fill<T: Default>(
         &mut self,
         topic: Topic,
@@ -28,11 +33,11 @@ impl Gaps {
 pub(crate) enum Cause {
     /// The question got no answer in time.
     NoAnswer,
-    /// The answer contains a secret, and the node cannot use `crypto` to seal it.
+    /// The answer contains a secret, and the node cannot use `crypto` to encrypt it.
     NoCrypto,
     /// The node has too few free atoms for our script, or for `crypto`.
     NoAtoms,
-    /// The cookie of our connection does not open the sealed answer.
+    /// The answer is encrypted, and the cookie of our connection does not decrypt it.
     OtherKey,
     /// The node refuses to evaluate our script.
     NoScript,

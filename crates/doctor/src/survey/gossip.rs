@@ -19,8 +19,8 @@ use crate::term::{Port, Term};
 
 /// A node with more ports than this is not asked about each of them.
 const MOST_PORTS: usize = 10_000;
-/// How many UDP sockets after that of Gossip are examined. Each costs a round trip, and a node's
-/// strategies start together.
+/// How many more UDP sockets are examined after that of Gossip was found. Each costs a round trip.
+/// A node's strategies start together, so the socket of AuthenticatedGossip would follow closely.
 const MOST_FURTHER_SOCKETS: usize = 8;
 
 /// Where a node's gossip settings were found.
@@ -91,7 +91,7 @@ pub(super) enum GossipProcess {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Authenticated {
     pub(crate) settings: Strategy,
-    /// In milliseconds.
+    /// The clock difference that the process tolerates, in milliseconds.
     pub(crate) max_clock_skew: u64,
     /// The milliseconds by which its clock is ahead of ours.
     pub(crate) clock_offset: i64,
@@ -106,7 +106,8 @@ impl Authenticated {
         let skew = field(config, "max_clock_skew").and_then(Term::as_int);
         let mut settings = Strategy::of(config, Origin::Process);
         settings.socket = Some(socket);
-        // A generated secret need not be text.
+        // Take a binary secret as raw bytes. `Strategy::of` reads it as text, but a generated
+        // secret need not be valid text.
         if let Some(Term::Binary(secret)) = field(config, "secret") {
             settings.secret = Some(GossipSecret::new(secret.to_vec()));
         }
@@ -118,9 +119,10 @@ impl Authenticated {
     }
 }
 
-/// Finds the processes that gossip by their UDP sockets, and reads their settings. The first result
-/// is that of AuthenticatedGossip only if the node runs no Gossip. Returns `None` if the node
-/// cannot be asked for its sockets, and fails if the settings of such a process are unknown.
+/// Finds the processes that gossip by their UDP sockets, and reads their settings. Returns the
+/// Gossip process and the AuthenticatedGossip process. If the node runs only AuthenticatedGossip,
+/// that is also returned in the first position. Returns `None` if the node cannot be asked for its
+/// sockets, and fails if the settings of such a process are unknown.
 pub(super) async fn processes(
     peer: Peer<'_>,
 ) -> Result<Option<(GossipProcess, Option<Authenticated>)>, Cause> {
@@ -139,7 +141,8 @@ pub(super) async fn processes(
         if module.ends_with(".AuthenticatedGossip") && authenticated.is_none() {
             authenticated = match secrets::running_gossip(peer, &owner).await {
                 Ok(state) => Authenticated::of(peer, &state, port).await,
-                // The process has just exited, or belongs to another library.
+                // Skip the process if reading its state fails. It has just exited, or belongs to
+                // another library with a module of the same name.
                 Err(Cause::Failed) => None,
                 Err(cause) => return Err(cause),
             };
@@ -198,7 +201,8 @@ async fn udp_sockets(peer: Peer<'_>) -> Option<Vec<(Port, Term)>> {
     )
 }
 
-/// Returns the module that `process` runs, which decides whether it may be asked for its state.
+/// Returns the module of the initial call of `process`. The caller uses it to ask only gossip
+/// processes for their state.
 async fn initial_module(peer: Peer<'_>, process: &Term) -> Option<String> {
     let arguments = vec![process.clone()];
     let call = peer

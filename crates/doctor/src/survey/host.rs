@@ -133,7 +133,8 @@ impl Facts {
     /// Examines everything at the same time.
     pub(crate) async fn look(question: &Question<'_>) -> Facts {
         let hostname = beamlink_wire::host::name();
-        // This must come before we join any group.
+        // Read the multicast memberships first. The gossip check below may join a group, which
+        // would then appear among them.
         let memberships = proc_net::memberships();
         let gossip = async {
             match question.gossip {
@@ -253,10 +254,12 @@ impl GossipFacts {
         let group = gossip.multicast_addr;
         let here = Groups::look(&[gossip.port, Gossip::default().port]);
         let joining = here.joining(group);
-        // Bound to the address itself, the socket takes no datagram away from other programs that use the port.
+        // Bind the receiving socket to the gossip address itself (`if_addr: group`), so that it
+        // takes no datagram away from other programs that use the port.
         let one_address = !gossip.if_addr.is_unspecified() && !gossip.if_addr.is_multicast();
         let receiving = Gossip {
-            // Datagrams that are sent from an address leave by its interface.
+            // If the settings name no interface but bind to one address, use the interface of that
+            // address. Datagrams that are sent from the address leave by that interface.
             multicast_if: gossip
                 .multicast_if
                 .or(one_address.then_some(gossip.if_addr)),
@@ -264,7 +267,8 @@ impl GossipFacts {
             broadcast_only: gossip.broadcast_only || joining != Joining::Free,
             ..gossip.clone()
         };
-        // Only a group that was joined on this interface comes back.
+        // Run the echo test only if we were free to join the group, or if it is already joined on
+        // the sending interface. Otherwise the test datagram could not come back.
         let comes_back = |from: &Ipv4Addr| {
             joining == Joining::Free
                 || interface_of(*from).is_some_and(|name| here.is_joined_on(&name, group))
@@ -318,7 +322,8 @@ async fn echo(gossip: &Gossip, to: SocketAddr, receiver: &GossipSocket) -> Optio
     for _ in 0..times {
         match sender.send_to(&[], to) {
             Ok(_) => {}
-            // A packet filter that drops outgoing datagrams causes this error.
+            // Report that the echo failed, not that it could not be tried. A packet filter that
+            // drops outgoing datagrams causes this error.
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => return Some(false),
             Err(_) => return None,
         }

@@ -52,7 +52,8 @@ impl KubernetesAnswers {
         };
         let asked = stream::iter(endpoints.into_iter().take(MOST).map(ask));
         let mut asked: Vec<_> = asked.buffered(AT_ONCE).collect().await;
-        // A pod with an address of each family is listed once, under one that answers.
+        // Keep one entry for each pod, although a pod may have both an IPv4 and an IPv6 address.
+        // Sort the failures last, so that an address whose EPMD has answered is the one that stays.
         asked.sort_by_key(|(_, names)| names.is_err());
         let mut pods = BTreeSet::new();
         asked.retain(|(endpoint, _)| endpoint.pod.clone().is_none_or(|pod| pods.insert(pod)));

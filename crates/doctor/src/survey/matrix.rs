@@ -16,7 +16,8 @@ pub struct Matrix {
     places: HashMap<NodeName, usize>,
     /// Each row says which nodes one node lists.
     rows: Vec<Vec<bool>>,
-    /// The pairs that need no connection, in both orders.
+    /// The pairs of nodes that need no connection, as indices into `nodes`. Each pair is stored in
+    /// both orders.
     optional: BTreeSet<(usize, usize)>,
 }
 
@@ -34,8 +35,8 @@ impl Matrix {
         }))
     }
 
-    /// Makes the matrix of the BEAMs, without the connections over which neither side gets an
-    /// answer. Nodes keep these for a minute.
+    /// Builds the matrix of the BEAMs, but leaves out each connection over which neither node gets
+    /// an answer to its ping. Nodes keep listing such a dead connection for a minute.
     pub(crate) fn working(all: &[Examined], services: &BTreeMap<NodeName, Services>) -> Matrix {
         let mut matrix = Matrix::of_those(all, Facts::is_beam);
         let misses = |one, other| services.get(one).is_some_and(|it| it.misses(other));
@@ -70,8 +71,9 @@ impl Matrix {
         }
     }
 
-    /// Notes the pairs that are apart on purpose: other nodes link them, one of the two has
-    /// `connect_all` off, and no strategy may want to connect them.
+    /// Marks the pairs of nodes that are unconnected on purpose as optional. In such a pair, the
+    /// two are linked through other nodes, one of them has `connect_all` off, and no discovery
+    /// strategy would connect them.
     pub(crate) fn with_topology(
         mut self,
         all: &[Examined],

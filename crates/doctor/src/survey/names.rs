@@ -17,15 +17,17 @@ use beamlink_node::discovery::{Access, is_tool};
 /// The time limit for an EPMD that has just answered.
 const EPMD_LIMIT: Duration = Duration::from_secs(2);
 
-/// Returns the nodes on `host`. EPMD does not know the hosts in their names, so each is asked. One
-/// that stays silent, or does not agree on TLS with us, is an error under the address of its host.
+/// Returns the full names of the nodes on `host`. EPMD knows only the part before the `@`, so each
+/// node is asked for its name. A node that stays silent, or whose TLS settings do not match ours,
+/// is returned as an `Err`, with the address `host` after the `@` of its name.
 pub(super) async fn names_at(host: IpAddr, access: &Access) -> Vec<Result<NodeName, Examined>> {
     let names = access.names_at(&host.to_string()).await;
     let names = names.map(|(_, names)| names).unwrap_or_default();
     let full = names.iter().map(|name| async move {
         let guess = NodeName::new(&format!("{name}@{host}")).ok()?;
         let mut answer = access.ask_name(&guess).await;
-        // A busy node gets as much time as each stage of a visit.
+        // Ask a silent node once more. It may only be busy, and the two attempts together give it
+        // as much time as one stage of a visit.
         if matches!(&answer, Err(DialError::Handshake(it)) if is_silent(&it.error)) {
             answer = access.ask_name(&guess).await;
         }
@@ -70,7 +72,7 @@ async fn ask_at_bound_address(
     let listening = sockets
         .iter()
         .filter(|line| line.state == LISTEN && line.local.port() == port);
-    // Only Linux lists its sockets.
+    // If there is no list of sockets, which only Linux provides, try all addresses of this host.
     let addresses = match sockets.is_empty() {
         true => own_addresses().ok()?,
         false => Vec::from_iter(listening.map(|line| line.local.ip())),

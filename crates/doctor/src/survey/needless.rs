@@ -5,10 +5,12 @@ use super::node::Examined;
 use super::wishes::Wants;
 use crate::NodeName;
 
-/// Returns whether only strategies know this name, and none of them misses a member by it, or
-/// whether it is that of a visitor which has left.
+/// Returns whether the examined `name` can be dropped from the survey, because it stands for no
+/// missing node. That is so for a visitor that has left. It is also so for a name that only
+/// discovery strategies produce, if none of them fails to reach a member because of it.
 pub(super) fn is_needless(name: &Examined, survey: &Survey) -> bool {
-    // `join` announces a hidden node for a moment, before it knows whether it may be visible.
+    // Drop a visitor that did not answer and that nobody expects. `join` announces such a hidden
+    // node for a moment, while it finds out whether it may be visible.
     if name.node.is_visitor() && name.facts.is_none() && !survey.expected.contains(&name.node) {
         return true;
     }
@@ -28,7 +30,8 @@ pub(super) fn is_needless(name: &Examined, survey: &Survey) -> bool {
                 *other == node.node || node.lists(other) || is_wanted
             };
             match (&wish.wants, name.real_name()) {
-                // Nodes on several hosts may all be called app@127.0.0.1.
+                // The name seems to lead back to the node that dials it. Check the address too,
+                // because nodes on several hosts may all be called app@127.0.0.1.
                 (_, Some(real)) if real == node.node => address.is_none_or(|ip| node.is_at(ip)),
                 (_, Some(real)) if is_covered(&real) => true,
                 (Wants::Present(_), _) => name.node.name() != node.node.name() && !node.is_alone(),

@@ -56,12 +56,12 @@ impl Examined {
         self.listed().is_some_and(|listed| listed.contains(node))
     }
 
-    /// Returns the stores that it is known to run.
+    /// Returns the stores that the node is known to run.
     pub(crate) fn replicas(&self) -> impl Iterator<Item = &Store> {
         self.stores.iter().flat_map(|stores| &stores.stores)
     }
 
-    /// Returns the members of these stores, also those that do not run.
+    /// Returns the members of the node's stores, including the members that are down.
     pub(crate) fn store_members(&self) -> impl Iterator<Item = &NodeName> {
         self.replicas()
             .flat_map(|store| store.members.iter().flatten())
@@ -126,7 +126,8 @@ impl Examined {
         counts
     }
 
-    /// Returns whether it accepts connections, and does not answer.
+    /// Returns whether the node accepts TCP connections, but does not answer the handshake or the
+    /// ping.
     pub(crate) fn is_frozen(&self) -> bool {
         let silent = |obstacle| {
             matches!(
@@ -156,7 +157,8 @@ impl Examined {
         )
     }
 
-    /// Returns the name of the node that answered in its place, if one did.
+    /// Returns the name of the node that answered our dial, if the handshake failed because that
+    /// name was not the expected one.
     pub(crate) fn real_name(&self) -> Option<NodeName> {
         match self.stopped()? {
             (_, Obstacle::Handshake(HandshakeError::WrongName { got, .. })) => got.parse().ok(),

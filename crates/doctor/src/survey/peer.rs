@@ -21,43 +21,47 @@ pub(crate) struct Peer<'a> {
     node: &'a NodeName,
     /// The time limit for an answer that a healthy node gives at once.
     limit: Duration,
-    /// Is set when a question gets no answer.
+    /// The flag of the `Questions` group that this peer belongs to, if any. It is set when a
+    /// question gets no answer.
     missed: Option<&'a AtomicBool>,
 }
 
-/// A question got no answer, so what it would have told is unknown.
+/// The error for a question that got no answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Unknown;
 
-/// What a node has told, or that it did not answer. A rule must decide what to do without it.
+/// A node's answer, or `Unknown` if it gave none. The type forces each rule that derives a finding
+/// to handle a missing answer.
 pub(crate) type Known<T> = Result<T, Unknown>;
 
-/// The time limit for questions that follow each other.
+/// The time limit for a whole group of `Questions`, which may be asked one after another.
 const GROUP_LIMIT: Duration = Duration::from_secs(8);
 
-/// Questions to one node whose answers are used together.
+/// A group of questions to one node whose answers are used together.
 ///
-/// [`Peer::get`] returns `None` for a function that the node lacks, and for one that does not
-/// return in time. Only the first means "none", so no result of such questions leaves the survey
-/// without passing [`Questions::result`].
+/// [`Peer::get`] returns `None` both if the node lacks the function and if the call times out. Only
+/// the first means that there is no such value. So every result of such questions must pass through
+/// [`Questions::result`], which returns `Unknown` after a timeout.
 #[derive(Debug, Default)]
 pub(super) struct Questions {
     missed: AtomicBool,
 }
 
 impl Questions {
-    /// Returns `peer`, whose further questions are part of these.
+    /// Returns a copy of `peer` that belongs to this group. If a question to the copy gets no
+    /// answer, `Questions::result` returns `Unknown`.
     pub(super) fn to<'a>(&'a self, peer: Peer<'a>) -> Peer<'a> {
         let missed = Some(&self.missed);
         Peer { missed, ..peer }
     }
 
-    /// Returns what `asking` returns, if each of its questions was answered.
+    /// Returns the output of `asking`. Returns `Unknown` instead if a question of this group got no
+    /// answer, or if `asking` takes longer than `GROUP_LIMIT`.
     pub(super) fn result<T>(
         &self,
         asking: impl Future<Output = T>,
     ) -> impl Future<Output = Known<T>> {
-        // Without the box, the futures of a visit outgrow the stack in a debug build.
+        // Box the future. Otherwise the futures of a visit overflow the stack in a debug build.
         let asking = tokio::time::timeout(GROUP_LIMIT, Box::pin(asking));
         asking.map(|value| match self.missed.load(Ordering::Relaxed) {
             true => Err(Unknown),
@@ -72,7 +76,7 @@ impl<'a> Peer<'a> {
         Peer::over(visitor.runtime(), visitor.peer())
     }
 
-    /// Does the same with the parts of a visit.
+    /// Does the same as `visited`, but takes the visitor's runtime and the name of its peer.
     pub(super) fn over(runtime: &'a Runtime, node: &'a NodeName) -> Peer<'a> {
         Peer {
             runtime,
@@ -97,7 +101,8 @@ impl<'a> Peer<'a> {
         Peer { limit, ..self }
     }
 
-    /// Returns the same node, for a question whose caller knows what a missing answer means.
+    /// Returns a copy that belongs to no group of `Questions`, so that a missing answer does not
+    /// make the group's result unknown. The caller must handle a missing answer itself.
     pub(super) fn may_be_silent(self) -> Peer<'a> {
         let missed = None;
         Peer { missed, ..self }
@@ -173,7 +178,8 @@ impl<'a> Peer<'a> {
         if let Some(uptime) = erpc::uptime(self.runtime, self.node, self.limit).await {
             return Some(uptime);
         }
-        // beamlink has no monotonic clock for others.
+        // Fall back to `system_info(uptime)` for a beamlink node. Unlike a BEAM, it does not let
+        // other nodes read a monotonic clock.
         let seconds = self.system_info("uptime").await?;
         Some(Duration::from_secs(seconds.try_into().ok()?))
     }
@@ -194,7 +200,8 @@ impl<'a> Peer<'a> {
     pub(super) async fn flag(self, flag: &'static str) -> Option<String> {
         let found = self.get("init", "get_argument", vec![Term::atom(flag)]);
         let values = ok(found.await?)?;
-        // [["value"]]: the last one counts.
+        // The answer has a list of values for each use of the flag, such as `[["value"]]`. Take the
+        // last value of the last use.
         let last = values.as_list()?.last()?.as_list()?.last()?;
         text(last)
     }

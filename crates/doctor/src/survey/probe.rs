@@ -39,7 +39,8 @@ pub(crate) enum ProbeOutcome {
         has_other_family: bool,
     },
     Epmd(SocketAddr, String),
-    /// The EPMD at this address did not return a port. It lists these names.
+    /// The EPMD at this address did not return a port for the node. The list has the names that it
+    /// does know.
     Unregistered(SocketAddr, Vec<String>),
     Port(SocketAddr, String),
     /// The name of the alert, such as `unknown_ca`, and OTP's description.

@@ -22,7 +22,7 @@ use crate::term::{Atom, Term};
 /// How long a node waits at most for the answers of its peers.
 const PING: Duration = Duration::from_secs(2);
 
-/// The time limit for a simple question, after another one got no answer.
+/// The time limit for a simple follow-up question to a node that has left another one unanswered.
 const AGAIN: Duration = Duration::from_millis(1_500);
 
 /// Returns the nodes that it lists: `Node.list()`.
@@ -33,8 +33,8 @@ pub(super) async fn visible_nodes(peer: Peer<'_>) -> Known<Vec<NodeName>> {
     Ok(listed)
 }
 
-/// Returns those of the nodes that it lists which answer it. A node stays listed for a minute after
-/// its last sign of life.
+/// Makes the node ping its peers, and returns those that answer. `Node.list()` is not enough,
+/// because a silent peer stays in it for a minute.
 pub(super) async fn answering_nodes(peer: Peer<'_>, facts: &Facts) -> Option<Vec<NodeName>> {
     if !facts.is_beam() || facts.nodes.is_empty() {
         return None;
@@ -100,8 +100,10 @@ async fn applications(peer: Peer<'_>) -> Vec<String> {
         .collect()
 }
 
-/// Reads the table of the application controller, which does not answer while an application
-/// stops. Remedies must know of a store then, too.
+/// Returns the applications that have an application master, by reading the ETS table of the
+/// application controller. This is the fallback for `which_applications`, which the controller does
+/// not answer while an application is stopping. Even then, the remedies must know whether the node
+/// runs a store.
 async fn applications_with_processes(peer: Peer<'_>) -> Known<Vec<String>> {
     let key = Term::tuple(["application_master", "$1"].map(Term::atom));
     let arguments = vec![Term::atom("ac_tab"), Term::tuple([key, Term::atom("_")])];
@@ -126,7 +128,8 @@ pub(crate) async fn all_facts(peer: Peer<'_>) -> Known<(Facts, Gaps, Option<Auth
         Box::pin(Environment::ask_secret(peer)),
     );
     let ((identity, mut gaps), setup) = (identity?, setup?);
-    // Nodes of other kinds, such as beamlink, evaluate no script, so their errors are no gaps.
+    // Record a missing cookie or secret as a gap only for a BEAM. Other nodes, such as beamlink,
+    // evaluate no script, so these two questions always fail there.
     let (cookie, secret) = match identity.is_beam() {
         true => (
             gaps.fill(Topic::Cookie, cookie),
@@ -150,15 +153,17 @@ pub(crate) async fn all_facts(peer: Peer<'_>) -> Known<(Facts, Gaps, Option<Auth
     };
     let (process, authenticated) = gaps.fill(Topic::Gossip, flattened(process)).unzip();
     if !gaps.0.is_empty() {
-        // The node or the network may have stopped between two answers.
+        // Some answers are missing, so check that the node still answers at all, and fail if it
+        // does not. The node or the network may have stopped between two answers.
         visible_nodes(peer.with_limit(AGAIN)).await?;
     }
     facts.gossips = process
         .as_ref()
         .map(|process| !matches!(process, GossipProcess::None));
     let settings = gossip_settings(peer, process, &facts, &gaps).await;
-    // The findings take a node that gossips without settings for one whose settings differ. So if
-    // the settings are unknown, the process counts as unknown, too.
+    // If the gossip settings are unknown, also treat it as unknown whether the node gossips.
+    // Otherwise the findings would see a node that gossips but has no settings, and would conclude
+    // that its settings differ.
     if settings.is_err() && facts.gossips == Some(true) {
         facts.gossips = None;
     }
@@ -166,7 +171,8 @@ pub(crate) async fn all_facts(peer: Peer<'_>) -> Known<(Facts, Gaps, Option<Auth
     Ok((facts, gaps, authenticated.flatten()))
 }
 
-/// Merges the timeout of a group of questions with the errors of its sealed answers.
+/// Merges two layers of errors into one `Cause`: the timeout of a group of questions, and the
+/// failure of a question that `secrets` has asked.
 fn flattened<T>(result: Known<Result<T, Cause>>) -> Result<T, Cause> {
     result?
 }
@@ -185,7 +191,8 @@ async fn gossip_settings(
     };
     let mut strategy = Box::pin(gossip::of_libcluster(peer)).await?;
     if strategy.is_none() {
-        // Settings from the environment would say "no secret" if only its value is unknown.
+        // Fail if the value of the secret's variable is unknown. Settings that are built from the
+        // environment would otherwise claim that the node has no secret.
         if let Some(cause) = gaps.0.get(&Topic::SecretVariable) {
             return Err(*cause);
         }
@@ -194,7 +201,7 @@ async fn gossip_settings(
     Ok(strategy.map(|strategy| Strategy { socket, ..strategy }))
 }
 
-/// Returns how it was started, and its interfaces.
+/// Returns the node's start flags, environment variables, Elixir version and network interfaces.
 async fn setup(peer: Peer<'_>) -> Facts {
     let version = vec![Term::atom("elixir"), Term::atom("vsn")];
     let (proto_dist, hidden, elixir, environment, interfaces) = tokio::join!(
@@ -206,7 +213,7 @@ async fn setup(peer: Peer<'_>) -> Facts {
     );
     Facts {
         proto_dist,
-        // The answer is `{ok, [[]]}`, or `error`.
+        // The answer is `{ok, [[]]}` if the node was started with `-hidden`, and otherwise `error`.
         hidden: hidden.and_then(ok).is_some(),
         elixir: elixir.and_then(ok).as_ref().and_then(text),
         environment,
@@ -230,7 +237,8 @@ pub(crate) async fn views_of_others(
         resolved.and_then(ok).as_ref().and_then(address)
     });
     let (addresses, cookies) = tokio::join!(join_all(addresses), secrets::cookies(peer, &others));
-    // The survey asks again when it finds further nodes, and only the last answer counts.
+    // Clear the gap that an earlier call may have recorded. The survey asks again when it finds
+    // further nodes, and only the last answer counts.
     gaps.0.remove(&Topic::PeerCookies);
     let answers = others.into_iter().zip(addresses).zip(cookies);
     let views = answers.map(|((name, address), cookie)| Other {
@@ -266,7 +274,8 @@ async fn cookie_file(peer: Peer<'_>) -> Option<CookieSource> {
     let place = format!("{}/.erlang.cookie", peer.flag("home").await?);
     let arguments = vec![Term::charlist(&place)];
     let info = ok(peer.get("file", "read_file_info", arguments).await?)?;
-    // #file_info{size, type, access, atime, mtime, ctime, mode, …}. The bits above the mode hold the type of the file.
+    // Read `mode` from `#file_info{size, type, access, atime, mtime, ctime, mode, …}`. Keep only
+    // the permission bits, because the higher bits hold the type of the file.
     let mode = u32::try_from(info.as_tuple()?.get(7)?.as_int()?).ok()? & 0o7777;
     Some(CookieSource {
         place,

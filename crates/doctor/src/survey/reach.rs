@@ -1,4 +1,6 @@
 //! I/O: connects to one node in stages, to find out which one fails and how long each takes.
+//!
+//! The *far end* is the host or container that the command of `--via` reaches.
 
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
@@ -129,7 +131,8 @@ impl Way {
         let (mut steps, mut via_error) = (Steps::new(self.route.port), None);
         let mut visitor = match self.route.via {
             None => self.steps(&mut steps).await,
-            // The far end takes all stages before the handshake as one.
+            // With `--via`, the far end resolves the host, asks EPMD and connects in one step. So
+            // report any failure before the handshake as one of the TCP stage.
             Some(_) => match self.route.connect().await {
                 Ok(visitor) => steps.take(Stage::Handshake, Ok(visitor)),
                 Err(DialError::Handshake(failure)) => {
@@ -201,7 +204,8 @@ impl Way {
                     HandshakeError::NoTls(
                         TlsError::Plain | TlsError::Silent(_) | TlsError::Closed,
                     ) if self.is_plain(address).await => HandshakeError::NoTls(TlsError::Plain),
-                    // It is no Erlang node.
+                    // The other side speaks neither TLS nor plain distribution, so report that it
+                    // is not an Erlang node.
                     HandshakeError::NoTls(TlsError::Plain) => HandshakeError::garbage(b""),
                     error => error,
                 }))

@@ -67,7 +67,7 @@ impl ReckonAnswers {
                 answers.note(datagram.from.ip(), &datagram.bytes, SystemTime::now());
             }
         };
-        // Without an open socket it ends before.
+        // Listen until the time is up. `listening` finishes earlier only if no socket is open.
         let _ = timeout(time, listening).await;
         answers
     }

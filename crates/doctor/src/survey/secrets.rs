@@ -14,8 +14,9 @@ use crate::otp::erpc::{RpcError, Script};
 use crate::term::{Term, decode};
 use crate::{Cookie, NodeName};
 
-/// How many atoms a node must have left to load `crypto`. That takes up to 541 on OTP 25 to 29, and
-/// the rest is a reserve for later releases and for the application.
+/// How many free atoms a node must have before our script loads `crypto` there. Loading it creates
+/// up to 541 atoms on OTP 25 to 29. The rest is a reserve for later releases and for the
+/// application.
 const CRYPTO_ATOMS: i64 = 2_000;
 
 /// Returns the cookie that the node uses for each of `nodes`. For its own name, that is its default
@@ -52,8 +53,8 @@ pub(super) async fn running_gossip(peer: Peer<'_>, process: &Term) -> Result<Ter
     ask_one(peer, tagged("running_gossip", process.clone())).await
 }
 
-/// Returns such a map for the first topology with Gossip in libcluster's application environment,
-/// or `nil` if there is none.
+/// Returns a map like that of `running_gossip` for the first topology with Gossip in libcluster's
+/// application environment, or `nil` if there is none.
 pub(super) async fn configured_gossip(peer: Peer<'_>) -> Result<Term, Cause> {
     ask_one(peer, Term::atom("configured_gossip")).await
 }
@@ -79,8 +80,8 @@ async fn ask(peer: Peer<'_>, questions: Vec<Term>) -> Vec<Result<Term, Cause>> {
         .bind("Info", Term::Binary(sealed::INFO.into()))
         .bind("Nonce", Term::Binary(sealed::NONCE.to_vec().into()))
         .bind("CryptoAtoms", CRYPTO_ATOMS);
-    // The result says if an answer is missing, so a timeout must not discard the other answers of
-    // the caller's group of questions.
+    // Run the script outside the caller's group of `Questions`. Our result reports a timeout by
+    // itself, so the timeout need not discard the other answers of that group.
     let cause = match peer.may_be_silent().run::<Vec<Term>>(script).await {
         Ok(answers) if answers.len() == count => {
             let cookie = runtime.cookie();
@@ -93,7 +94,7 @@ async fn ask(peer: Peer<'_>, questions: Vec<Term>) -> Vec<Result<Term, Cause>> {
     vec![Err(cause); count]
 }
 
-/// Returns the value in one answer of the script.
+/// Returns the value in one answer of the script, and decrypts it with `cookie` if it is sealed.
 fn open(answer: &Term, cookie: &Cookie) -> Result<Term, Cause> {
     match (answer.as_atom(), answer.as_tuple()) {
         (Some("no_crypto"), _) => Err(Cause::NoCrypto),

@@ -28,7 +28,7 @@ pub struct Services {
     /// The number of streams in each ExESDB store on the node.
     /// [`ConnectedPeers`](crate::ConnectedPeers) collects it only every 20 seconds.
     pub streams: BTreeMap<String, u64>,
-    /// Its own view of each store that it has named.
+    /// The node's own view of each store that it runs.
     pub(crate) replicas: Replicas,
     /// Swarm, if it runs there.
     pub(crate) swarm: Known<Option<Swarm>>,
@@ -38,7 +38,7 @@ pub struct Services {
     pub(crate) libraries: Known<Vec<Library>>,
     /// How it uses TLS, if it does. Only a visit asks for it.
     pub(crate) tls: Known<Option<TlsUse>>,
-    /// Those of the nodes that it lists which answer it; `None` if it has pinged none.
+    /// The peers that answered the node's ping; `None` if it has pinged none.
     pub(crate) answering: Known<Option<Vec<NodeName>>>,
     /// Its strategies for discovery. Only a visit asks for them.
     pub(crate) wishes: Known<Vec<Wish>>,
@@ -46,8 +46,9 @@ pub struct Services {
     pub(crate) authenticated: Option<Authenticated>,
     /// The peers that it lost while the doctor listened, each with the reason.
     pub(crate) losses: Known<Vec<(NodeName, String)>>,
-    /// The public fields of this type and of [`Facts`] that are empty because they are unknown.
-    /// Their types cannot change. No rule may conclude anything from such an empty field.
+    /// The topics that the node left unanswered, so that their public fields in this type and in
+    /// [`Facts`] are empty. The types of public fields cannot be changed to express that. No
+    /// finding may be derived from such an empty field.
     pub(crate) gaps: Gaps,
 }
 
@@ -71,14 +72,14 @@ impl Default for Services {
 }
 
 impl Examined {
-    /// Returns whether it has answered, and lists no member.
+    /// Returns whether the node has answered, and has no peers other than guests and visitors.
     pub(crate) fn is_alone(&self) -> bool {
         self.listed()
             .is_some_and(|it| !it.iter().any(NodeName::is_of_member))
     }
 
-    /// Returns the strategies that are known, and that say whom it wants. One that does not run
-    /// may be meant for another environment, so it counts only on a node that is alone.
+    /// Returns the node's known discovery strategies. A strategy that is configured but does not
+    /// run is included only if the node is alone, because it may be meant for another environment.
     pub(crate) fn wishes<'a>(
         &self,
         services: &'a BTreeMap<NodeName, Services>,
@@ -104,7 +105,8 @@ impl Examined {
             .is_some_and(|it| it.gossips == Some(true))
     }
 
-    /// Returns whether it is a BEAM that lists `node`, and has not pinged it in vain.
+    /// Returns whether the node is a BEAM that lists `node`. Returns false if it has pinged its
+    /// peers and `node` did not answer.
     pub(crate) fn hears(&self, node: &NodeName, services: &BTreeMap<NodeName, Services>) -> bool {
         let misses = services.get(&self.node).is_some_and(|it| it.misses(node));
         self.facts.as_ref().is_some_and(Facts::is_beam) && self.lists(node) && !misses
@@ -135,7 +137,8 @@ impl Services {
         matches!(&self.answering, Ok(Some(nodes)) if !nodes.contains(peer))
     }
 
-    /// Returns all that the node was asked about in vain, apart from its stores.
+    /// Returns the topics about which the node was asked but gave no usable answer. Its stores are
+    /// not among the topics.
     pub(crate) fn unknown(&self) -> BTreeSet<Topic> {
         let topics = [
             (Topic::Peers, self.answering.is_err()),

@@ -64,7 +64,8 @@ impl TlsUse {
         if !facts.is_beam() || proto_dist.ends_with("_tcp") {
             return None;
         }
-        // `-proto_dist` may name a wrapper, such as `ekka`.
+        // Check that TLS distribution runs by looking for its supervisor. The value of
+        // `-proto_dist` does not show that, because it may name a wrapper such as `ekka`.
         let supervisor = peer.get("erlang", "whereis", vec![Term::atom("ssl_dist_sup")]);
         supervisor.await?.as_pid()?;
         TlsUse::read(peer.run(script()).await.ok()?, SystemTime::now())
@@ -101,7 +102,8 @@ impl TlsRole {
             certificates.map(|der| der.to_vec()).collect()
         };
         let versions = match option("versions") {
-            // As a flag it is one word.
+            // The option is a list of atoms, or a single version if it was given as a command-line
+            // flag.
             Some(Term::List(list)) if list.iter().all(|version| version.as_atom().is_some()) => {
                 list.iter().filter_map(text).collect()
             }
@@ -117,11 +119,12 @@ impl TlsRole {
             authorities: in_file("cacertfile"),
             verifies: match word("verify") {
                 Some(verify) => verify == "verify_peer",
-                // The default of clients since OTP 26.
+                // Without the option, only a client verifies, and only since OTP 26.
                 None => is_client && release >= 26,
             },
             requires: word("fail_if_no_peer_cert").as_deref() != Some("false"),
-            // OTP 25 ignores the option.
+            // A client checks the host name unless `server_name_indication` is `disable`. OTP 25
+            // ignores that option, and always checks.
             checks_host: is_client
                 && (release < 26 || word("server_name_indication").as_deref() != Some("disable")),
             versions,

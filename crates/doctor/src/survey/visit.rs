@@ -19,7 +19,7 @@ use crate::{NodeName, epmd};
 
 /// The time limit for finding out why a node does not answer.
 const PROBE_LIMIT: Duration = Duration::from_secs(5);
-/// The time limit for the list of an EPMD that has just answered.
+/// The time limit for fetching the list of names from an EPMD that has just answered a lookup.
 const NAMES_LIMIT: Duration = Duration::from_millis(500);
 
 /// The visit to one node.
@@ -31,7 +31,8 @@ pub(super) struct Visit {
     pub(super) via_error: Option<ViaError>,
     /// See `Survey::registered_instead`.
     pub(super) registered_instead: Option<Vec<String>>,
-    /// When its gossip socket was first read, and the number of datagrams by then.
+    /// When the counters of the node's gossip socket were first read, and their values at that
+    /// time.
     pub(super) socket: Option<(Instant, Traffic)>,
 }
 
@@ -87,7 +88,8 @@ pub(super) async fn visit(way: Way, with_stores: bool, with_wishes: bool) -> Vis
     visit
 }
 
-/// Returns the members that the EPMD on the host of `node` lists; `None` if it lists no node.
+/// Returns the names that the EPMD on the host of `node` lists, without remote shells and guests.
+/// Returns `None` if that EPMD lists no name at all, or cannot be asked.
 async fn registered(node: &Examined, way: &Way) -> Option<Vec<String>> {
     let PeerAddress::Epmd(port) = way.route.ports else {
         return None;
@@ -114,10 +116,13 @@ struct Answers {
 
 async fn answers(peer: Peer<'_>, with_stores: bool, with_wishes: bool) -> Option<Answers> {
     let (facts, gaps, authenticated) = all_facts(peer).await.ok()?;
-    // Whether a node of ExESDB should have peers, and how they may be named, depends on its store.
+    // Ask an ExESDB node about its store also when only its discovery is examined. Whether the node
+    // should have peers, and how they may be named, depends on the store.
     let asks_store = with_stores || with_wishes && facts.runs("ex_esdb");
     let stores = async {
-        // Each section can have a remedy that costs a lone replica.
+        // Always read the stores of an ExESDB node, whichever sections were requested. Any section
+        // can suggest a remedy that would erase a store whose only member is this node, and the
+        // report must warn of that.
         if (asks_store || facts.runs("ex_esdb")) && facts.runs("khepri") {
             stores(peer, facts.runs("ex_esdb")).await
         } else {

@@ -45,7 +45,8 @@ const CLOSING: Duration = Duration::from_millis(500);
 pub(crate) struct Scope {
     /// The nodes to begin with, each with its port if EPMD shall not be asked.
     pub(crate) nodes: Vec<(NodeName, Option<u16>)>,
-    /// The members of earlier rounds. Unlike `nodes`, they do not replace the search for nodes.
+    /// The members of earlier rounds, which are visited too. Unlike `nodes`, they do not turn off
+    /// the search for nodes in the local EPMD.
     pub(crate) remembered: Vec<(NodeName, Option<u16>)>,
     /// See [`Survey::untied`].
     pub(crate) untied: Vec<NodeName>,
@@ -63,8 +64,8 @@ pub(crate) struct Scope {
     pub(crate) follows: bool,
     /// Whether to ask for stores.
     pub(crate) stores: bool,
-    /// Whether to ask each node about the others: whom it wants, its cookie for them, and the way
-    /// to them.
+    /// Whether to ask each node about the others: which nodes its discovery strategies dial, which
+    /// cookie it uses for each, and whether it can reach them.
     pub(crate) pairs: bool,
 }
 
@@ -79,7 +80,8 @@ enum Outcome {
 pub(crate) struct Visits {
     scope: Scope,
     running: JoinSet<Outcome>,
-    /// Until when the connections of the nodes are watched, and the tasks that do so.
+    /// The time until which the tasks in `watching` watch the connections of the nodes; `None` if
+    /// no further task is to be started.
     watched_until: Option<Instant>,
     watching: JoinSet<(NodeName, Known<Changes>)>,
     /// The nodes and hosts for which a task was started.
@@ -196,7 +198,9 @@ impl Visits {
             survey.registered_instead.extend(instead);
             survey.services.insert(node, visit.services);
         }
-        // Beside a cluster that was found, a node with other TLS settings is another application.
+        // Add the local nodes that did not tell us their names. If other nodes were examined, add
+        // only the frozen ones that are not among those already. A node with other TLS settings
+        // than the cluster that we found belongs to another application.
         let is_known = |node: &Examined| {
             let mut here = examined
                 .iter()
@@ -268,8 +272,10 @@ impl Visits {
         self.run().await;
     }
 
-    /// Visits the nodes of this host whose names lead elsewhere, as in a container that is named by
-    /// the address of its machine. The handshake refuses a node with another name.
+    /// Retries at loopback the unreached nodes that may run on this host although their names point
+    /// elsewhere. An example is a node in a container that is named after the address of its
+    /// machine. This cannot reach the wrong node, because the handshake refuses one with another
+    /// name.
     async fn visit_at_loopback(&mut self) {
         let unreached = self
             .done
@@ -325,7 +331,8 @@ impl Visits {
             }
             Some(Outcome::Visit(visit)) => {
                 if self.scope.follows {
-                    // Mnesia and ra also know the members that are down.
+                    // Also visit the members that Mnesia and ra know. Unlike `Node.list()`, they
+                    // include the nodes that are down.
                     let mnesia = visit
                         .services
                         .mnesia
@@ -333,12 +340,14 @@ impl Visits {
                         .flat_map(|mnesia| &mnesia.members);
                     let ra = visit.examined.store_members();
                     let listed = visit.examined.listed().unwrap_or_default().iter();
-                    // Without EPMD, all nodes of a cluster listen on the same port.
+                    // If this node has a fixed port for its peers, dial them at that port. In a
+                    // cluster without EPMD, all nodes listen on the same port.
                     let facts = visit.examined.facts.as_ref();
                     let port = facts.and_then(|facts| facts.environment.peer_port());
                     let port = port.or(self.scope.access.peer_port);
                     let wanted = visit.wanted();
-                    // A peer that is named by loopback runs on the host of the node that lists it.
+                    // If this node is on another host and lists a peer with a loopback name, dial
+                    // that peer at this node's address. The peer runs on that host, not on ours.
                     let address = visit
                         .examined
                         .reach
@@ -362,14 +371,16 @@ impl Visits {
         }
     }
 
-    /// Visits a node that was given by another name of its host, as `rpc` would reach it. The name
-    /// that was given stays a finding, because no BEAM can connect by it.
+    /// Visits a node again under its real name, if the user gave it with another name for its host.
+    /// `rpc` would reach it in the same way. The given name is still reported as a finding, because
+    /// no BEAM can connect by it.
     fn visit_under_real_name(&mut self, given: &Examined) {
         let is_given = self.scope.nodes.iter().any(|(node, _)| *node == given.node);
         let Some(real) = given.real_name().filter(|_| is_given) else {
             return;
         };
-        // Each host can have a node of the same name on loopback.
+        // Do not follow a loopback name, such as app@127.0.0.1, on another host. It does not
+        // identify one node, because each host can have a node of that name.
         let is_unique = !is_loopback(real.host()) || given.reach.address.is_none_or(is_own_address);
         if real.name() == given.node.name() && is_unique && !self.nodes.contains(&real) {
             let host = self.scope.hosts.get(&given.node).cloned();
@@ -392,7 +403,8 @@ impl Visits {
         }
     }
 
-    /// Notes the losses, and the connections between known nodes that were made in the meantime.
+    /// Waits for the tasks that watch the nodes' connections. Records the peers that each node
+    /// lost, and adds the connections between known nodes that were made during the watch.
     async fn take_changes(&mut self) {
         let mut arrived = BTreeSet::new();
         for (node, changes) in std::mem::take(&mut self.watching).join_all().await {
@@ -411,7 +423,8 @@ impl Visits {
             }
             visit.services.losses = changes.map(|changes| changes.losses);
         }
-        // These were still booting when they were visited.
+        // Visit the newly connected nodes again if we could not connect to them before: they were
+        // still booting then. The watch is over, so do not start one for them.
         self.watched_until = None;
         for node in arrived {
             let known = self.done.get(&node).map(|visit| &visit.examined);
@@ -511,7 +524,9 @@ impl Visits {
             };
             let mut targets =
                 probe::targets(&visit.examined, &all, self.scope.access.tls.is_some());
-            // The far end of a command does not say why it cannot reach a node.
+            // Also let this node try the nodes that it wants to dial and that we could not reach
+            // through `--via`. The command at the other end does not say why a connection failed,
+            // but the node's own attempt does.
             let is_unreached = |node: &&NodeName| {
                 let has_failed = self
                     .done
@@ -531,7 +546,8 @@ impl Visits {
                     .map(|to| Probe::run(peer, &visit.examined, to)),
             );
         }
-        // Our way to these nodes says nothing about that of a peer, so they try their own names.
+        // Let each node that we reached at loopback try to reach its own name. We bypassed the host
+        // in that name, so our success does not show that a peer can connect by it.
         for Visit {
             examined, visitor, ..
         } in self.done.values()

@@ -1,4 +1,7 @@
 //! Whom a node wants to be connected to, according to its strategies for discovery.
+//!
+//! A *wish* (`Wish`) is one discovery strategy of a node, with the nodes that it wants to connect
+//! to: a libcluster topology, or the query of dns_cluster.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -13,7 +16,8 @@ use crate::NodeName;
 use crate::otp::erpc::Script;
 use crate::term::{Term, from_term};
 
-/// The time limit of each step on the node. The scripts then stop what they have started.
+/// The time limit for each step of our scripts on the node. When it is over, a script stops the
+/// processes that it has started.
 const LIMIT: Duration = Duration::from_secs(3);
 
 /// A topology of libcluster, or the query of dns_cluster.
@@ -23,28 +27,30 @@ pub(crate) struct Wish {
     /// The name of the module, without `Cluster.Strategy`.
     pub(crate) strategy: String,
     pub(crate) runs: bool,
-    /// Whether it dials a node again after the start.
+    /// Whether the strategy keeps dialling after its first attempt at startup.
     pub(crate) retries: bool,
-    /// Whether only a later version of libcluster can do that.
+    /// Whether the strategy does not retry in the node's version of libcluster, but would in a
+    /// later one.
     #[serde(skip)]
     pub(crate) is_outdated: bool,
     pub(crate) wants: Wants,
 }
 
-/// What a strategy yields on its node.
+/// The nodes that a strategy wants to connect to, or the reason why it has none.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Wants<N = NodeName> {
     /// The nodes in its configuration.
     Named(Vec<N>),
-    /// A name for each host in DNS or Kubernetes. Several may stand for one node.
+    /// One node name for each host that DNS or Kubernetes returns. Several of these names may stand
+    /// for the same node.
     Addresses(Vec<N>),
-    /// All that the EPMDs of some hosts list, which includes other applications.
+    /// All nodes that the EPMDs of certain hosts list, including those of other applications.
     Present(Vec<N>),
-    /// The senders of heartbeats.
+    /// The strategy dials the nodes whose gossip heartbeats it receives.
     Heartbeats,
     Malformed(String),
-    /// Its source returns an error, or nothing.
+    /// The strategy's source of nodes, such as DNS, returns an error or nothing.
     Failed(String),
     /// Kubernetes answers with status 403.
     #[serde(rename(serialize = "failed"))]
@@ -52,16 +58,19 @@ pub(crate) enum Wants<N = NodeName> {
     /// Kubernetes has pods for the selector, but none of them is ready.
     #[serde(rename(serialize = "failed"))]
     Unready(String),
-    /// The library is there, but runs no strategy.
+    /// The node has libcluster or dns_cluster, but the library runs no strategy.
     Nobody,
-    /// We do not know the strategy, or it calls functions of the application.
+    /// The strategy was not examined, because we do not know it or because it calls functions of
+    /// the application.
     Unexamined,
     /// No strategy was found, but the node has more processes than are searched.
     Unsearched,
 }
 
 impl Wish {
-    /// Reads the strategies of a member. A remote shell of a release has the same configuration.
+    /// Reads the discovery strategies of a node. Returns none unless it is a visible BEAM with the
+    /// name of a member, because the remote shell of a release has the same configuration as the
+    /// release.
     pub(super) async fn ask(peer: Peer<'_>, facts: &Facts) -> Known<Vec<Wish>> {
         if !facts.is_beam() || facts.hidden || !peer.node().is_of_member() {
             return Ok(Vec::new());
@@ -84,7 +93,8 @@ impl Wish {
         wishes.into_iter().collect()
     }
 
-    /// Returns the names that it dials. That of its own node may be among them.
+    /// Returns the names that the strategy dials. The name of the node that runs it may be among
+    /// them.
     pub(crate) fn nodes(&self) -> &[NodeName] {
         match &self.wants {
             Wants::Named(nodes) | Wants::Addresses(nodes) | Wants::Present(nodes) => nodes,
@@ -130,7 +140,8 @@ fn limited(parsed: &'static [u8]) -> Script {
 }
 
 impl Wants {
-    /// Lets the node look the names up, unless `source` is the result already.
+    /// Returns what a strategy wants. `source` is either that result already, or describes a
+    /// lookup, such as a DNS query, which the node is then asked to run.
     async fn ask(peer: Peer<'_>, source: Term, facts: &Facts) -> Known<Wants> {
         let wants: Wants<String> = match from_term(&source) {
             Ok(wants) => wants,
@@ -141,7 +152,8 @@ impl Wants {
         };
         let read = |texts: Vec<String>, kind: fn(Vec<NodeName>) -> Wants| {
             let name = |text: String| NodeName::new(&text).map_err(|_| text);
-            // libcluster dials the other names all the same, and has evidently found a peer.
+            // Ignore malformed names if the node has a peer and some of the names are valid.
+            // libcluster still dials the valid ones, and has evidently found a peer.
             let has_peers = facts.nodes.iter().any(NodeName::is_of_member);
             let names = Vec::from_iter(texts.into_iter().map(name));
             let skips_errors = has_peers && names.iter().any(Result::is_ok);
@@ -172,7 +184,8 @@ impl Wants {
         })
     }
 
-    /// Leaves out the addresses that the node cannot dial, if DNS has both kinds.
+    /// Removes the names with an address of the IP version that the node does not use. Keeps all
+    /// names if none would be left.
     fn of_own_family(mut self, facts: &Facts) -> Wants {
         if let Wants::Addresses(nodes) = &mut self
             && nodes.iter().any(|node| facts.has_family_of(node))
@@ -188,7 +201,8 @@ impl Facts {
         (self.proto_dist.as_ref()).is_some_and(|it| it.starts_with("inet6"))
     }
 
-    /// Returns false if `node` is named by an address of the family that this node does not use.
+    /// Returns false if the host of `node` is an IPv4 address and this node uses IPv6, or the
+    /// reverse.
     pub(crate) fn has_family_of(&self, node: &NodeName) -> bool {
         let address = node.host().parse::<IpAddr>().ok();
         address.is_none_or(|address| address.is_ipv6() == self.uses_ipv6())
