@@ -20,7 +20,8 @@ use crate::gossip::Gossip;
 use crate::tls::Tls;
 use crate::{Cookie, NodeName};
 
-/// Finds the host for our name, by the final settings of the builder.
+/// A function that finds the host part of our node name. It runs at the start, so that it sees the
+/// final settings of the builder.
 #[derive(Clone)]
 pub(crate) struct HostFinder(pub(crate) Arc<FindHost>);
 
@@ -38,7 +39,8 @@ impl fmt::Debug for HostFinder {
 pub struct NodeBuilder {
     name: String,
     pub(crate) cookie: Option<Cookie>,
-    /// Why the variables have not given a cookie.
+    /// The reason why no cookie could be read from the environment. The start fails with it, unless
+    /// a cookie is set later.
     pub(crate) cookie_error: Option<String>,
     pub(crate) gossip: Option<Gossip>,
     pub(crate) is_gossip_authenticated: bool,
@@ -62,11 +64,13 @@ pub struct NodeBuilder {
     busy_wait: bool,
     peer_cookies: Vec<(NodeName, Cookie)>,
     pub(crate) state_folder: Option<PathBuf>,
-    /// The folders to try if that one cannot be used. Without them, that is an error.
+    /// The directories to try if `state_folder` cannot be used. If this is `None`, an unusable
+    /// `state_folder` fails the start.
     pub(crate) state_folders_instead: Option<Vec<PathBuf>>,
-    /// Set if the host in `name` is a guess.
+    /// Finds a better host for `name` at the start. It is set only if the present host is a guess.
     pub(crate) host_finder: Option<HostFinder>,
-    /// Whether the owner starts the node again if its name has the wrong form.
+    /// Whether the caller (`join`) restarts the node under another name if the cluster turns out to
+    /// use another form of name, such as long names instead of short ones.
     pub(crate) is_name_open: bool,
     pub(crate) wording: Wording,
     cluster: cluster::MembershipConfig,

@@ -1,4 +1,6 @@
 //! Connects to one node with the settings that the environment and the running nodes give.
+//!
+//! A *lasting* visitor is one that reconnects after it has lost its connection.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
@@ -180,8 +182,9 @@ impl Connect {
         match self.connect_first().await {
             Err(error) if self.allows_down && error.is_transient() => {
                 crate::log!(warn, "cannot connect to {} yet: {error}", self.node);
-                // Only the node could tell whether a clone of this machine has our usual name, and
-                // whether its `net_kernel:allow/1` admits another host than its own.
+                // Use a random name with the node's own host, which is the safe choice while the
+                // node is down. Only the node could tell us whether a clone of this machine already
+                // has our usual name, and whether its `net_kernel:allow/1` admits any other host.
                 let route = self.written_route()?;
                 self.lasting_visitor(&route, route.node.host(), Claim::random())
             }
@@ -208,9 +211,11 @@ impl Connect {
             };
             drop(visitor);
             match failure.error {
-                // Our previous run has the name, or a clone of this machine.
+                // The peer already has a connection under our name, from our previous run or from a
+                // clone of this machine. Retry with a random name.
                 HandshakeError::Alive | HandshakeError::Nok if !is_random => is_random = true,
-                // The list of `net_kernel:allow/1` may have the node's own host.
+                // The peer's `net_kernel:allow/1` refuses our loopback name. Retry with the peer's
+                // own host in our name, which the list may allow.
                 HandshakeError::NotAllowed if host != route.node.host() => host = route.node.host(),
                 _ => return Err(error.into()),
             }
@@ -232,7 +237,8 @@ impl Connect {
         Visitor::reconnecting(route.clone(), host, claim, find_route)
     }
 
-    /// Returns a route that has only the name of the node, as far as the user has given it.
+    /// Returns a placeholder route for a node that cannot be reached yet. It has no cookie, and
+    /// only the name that the user gave, or `nonode` for `.`.
     fn written_route(&self) -> Result<Route, ConnectError> {
         let name = if self.node == "." {
             "nonode"
@@ -283,7 +289,9 @@ impl Connect {
                 let is_here = plan.machine == Machine::This || host.via.is_some();
                 let is_awaited = self.reconnects || self.allows_down && is_here;
                 let (first, second) = match host.cookies(&plan, default) {
-                    // The cookie was found in the running node, and comes back with it.
+                    // No cookie was found, and the node from which we would read it is not running.
+                    // Return the transient error `NoNode`, so that the visitor tries again: the
+                    // cookie can be read once the node runs.
                     Err(_) if is_awaited && plan.model.is_none() => {
                         let host = plan.peer.node.host();
                         let place = format!("{host}: without one, a cookie must be set");
@@ -294,7 +302,8 @@ impl Connect {
                 (first.0, second.map(|(cookie, _)| cookie))
             }
         };
-        // A node at another address may only be a namesake of the local one.
+        // Use the certificates of the running node only if no separate address was given, or with
+        // `via`. A node at another address may merely have the same name as the local one.
         let tls = match self.tls {
             None if plan.peer.host.is_none() || host.via.is_some() => {
                 tls_of(&plan, host.via.as_ref())?
@@ -382,7 +391,8 @@ fn given_cookie() -> Option<Result<Cookie, ConnectError>> {
     Some(cookie.map_err(|why| invalid(format!("{name}: {why}"))))
 }
 
-/// Reads the certificates of the running node whose settings apply, if it uses TLS.
+/// Reads the certificates of the running node from which `plan` copies missing settings (its
+/// `model`). Returns `None` if there is no such node, or if it does not use TLS.
 #[cfg(feature = "tls")]
 fn tls_of(plan: &Plan, via: Option<&Via>) -> Result<Option<Tls>, ConnectError> {
     let Some((beam, Ok(Some(flags)))) = plan.model_beam().map(|it| (it, it.flags.tls())) else {

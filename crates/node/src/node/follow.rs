@@ -93,19 +93,21 @@ impl Follower {
         let mut members = nodes.visible();
         members.push(self.parent.clone());
         let mut programs = nodes.hidden();
-        // Without EPMD the port of a program is not known. A visible program is dialled by them.
+        // Dial the hidden programs of other members only if we use EPMD and are hidden ourselves.
+        // Without EPMD, their ports are unknown. If we are visible, they dial us.
         let can_dial = matches!(self.node.address, PeerAddress::Epmd(_));
         let dials_programs = can_dial && self.node.runtime.is_hidden();
         programs.retain(|node| dials_programs && members.iter().any(|of| is_program(node, of)));
         let members = members.into_iter().map(|node| (node, true));
         let programs = programs.into_iter().map(|node| (node, false));
         self.listed = members.chain(programs).collect();
-        // The program exits if it loses its parent.
+        // Never redial the parent, because the program exits if it loses that connection.
         self.listed.remove(&self.parent);
         self.listed.remove(self.node.name());
     }
 
-    /// Dials the nodes that are missing, and tells the runtime which should be connected.
+    /// Starts to dial each listed node that is not connected, and tells the runtime which nodes
+    /// should be connected.
     fn update(&mut self) {
         let (runtime, now) = (&self.node.runtime, Instant::now());
         let is_missing = |node: &NodeName| !runtime.is_connected(node);
@@ -161,7 +163,8 @@ async fn next_change(node: &NodeHandle, parent: &NodeName, known: Nodes) -> Node
 async fn dial(node: NodeHandle, peer: NodeName) {
     let (begin, mut pause, mut has_warned) = (Instant::now(), FIRST_PAUSE, false);
     loop {
-        // The membership dials for a visible node, because only it knows when that is harmless.
+        // Dial here only if this node is hidden. A visible node leaves that to the cluster's
+        // membership logic, which alone knows when a new connection is harmless.
         if node.runtime.is_hidden()
             && let Err(error) = node.connect(&peer).await
         {
@@ -169,7 +172,8 @@ async fn dial(node: NodeHandle, peer: NodeName) {
             if is_lasting {
                 pause = LONGEST_PAUSE;
             }
-            // A node that has just exited is listed for a moment longer.
+            // Warn at once if retrying cannot help, and otherwise only after a few seconds. The
+            // peer may have just exited, and the parent lists it for a moment longer.
             if !has_warned && (is_lasting || begin.elapsed() > PATIENCE / 3) {
                 has_warned = true;
                 log_throttled!(warn, "cannot connect to a node of the parent: {error}");

@@ -37,9 +37,10 @@ pub struct NodeHandle {
     pub(super) visibility: Arc<Visibility>,
     /// Where the port of a peer is asked for, or the port itself.
     pub(super) address: PeerAddress,
-    /// Whether the node's settings show ExESDB.
+    /// Whether the node's settings indicate that the cluster runs ExESDB.
     pub(super) expects_exesdb: bool,
-    /// Whether the node may meet the cluster.
+    /// Whether the node may look for peers and accept BEAMs. After `NodeBuilder::prepare`, it is
+    /// false until `Unjoined::join`, unless the node is supervised.
     pub(super) joined: watch::Sender<bool>,
     /// Its sender is dropped when the node stops.
     pub(super) ended: watch::Receiver<()>,

@@ -2,6 +2,8 @@
 //!
 //! A restart is a `nodedown` and a `nodeup` at every real node, and two quick ones reset an ExESDB store (docs/EXESDB.md, 2).
 //! Nobody but the file system remembers a process that was killed, so the file's time is renewed every second.
+//!
+//! A *life* is one run of a node, from its start until it stops or is killed.
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, ErrorKind};
@@ -12,17 +14,19 @@ use std::time::{Duration, SystemTime};
 use crate::NodeName;
 use crate::log;
 
-/// How often the file is renewed: a life that was killed may have lasted so much longer.
+/// How often the file's timestamp is refreshed. A killed process may have lived up to this much
+/// longer than the timestamp says.
 pub(super) const RENEWAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone)]
 pub(super) struct LastLife(PathBuf);
 
 impl LastLife {
-    /// The file of `name` in `folder`, which is made when it is not there.
+    /// Returns the file of `name` in `folder`, and creates the directory if it is missing.
     ///
     /// # Errors
-    /// When the folder cannot be had, or belongs to somebody else: what they put there would be followed.
+    /// Fails if the directory cannot be created, or belongs to another user. That user could put a
+    /// symbolic link there, which we would follow.
     pub(super) fn new(folder: &Path, name: &NodeName) -> io::Result<LastLife> {
         let mut builder = DirBuilder::new();
         builder.recursive(true).mode(0o700).create(folder)?;
@@ -35,11 +39,13 @@ impl LastLife {
         Ok(LastLife(folder.join(file_name(name))))
     }
 
-    /// For how long a node must still wait that wants `pause` between the end of its last life and the begin of this one.
+    /// Returns how long the node must still wait, so that at least `pause` lies between the end of
+    /// its last run and the start of this one.
     pub(super) fn wait(&self, pause: Duration) -> Duration {
         let ended = fs::symlink_metadata(&self.0).and_then(|file| file.modified());
         match ended {
-            // A clock that was set back says nothing of the time that has passed.
+            // If the file's time is in the future, wait the whole pause. The clock was set back, so
+            // we cannot tell how much time has passed.
             Ok(ended) if !pause.is_zero() => match SystemTime::now().duration_since(ended) {
                 Ok(passed) => pause.saturating_add(RENEWAL).saturating_sub(passed),
                 Err(_) => pause,
@@ -48,7 +54,7 @@ impl LastLife {
         }
     }
 
-    /// We are in the cluster now.
+    /// Refreshes the file's timestamp, to record that the node is in the cluster at this moment.
     pub(super) fn renew(&self) {
         if let Err(error) = File::create(&self.0) {
             log!(debug, path = %self.0.display(), %error, "a quick restart will not be detected");
@@ -56,7 +62,8 @@ impl LastLife {
     }
 }
 
-/// A node's name may hold anything but one `@` and a NUL.
+/// Returns the file name for `name`. It percent-encodes unusual bytes, because a node name may
+/// contain almost any character.
 fn file_name(name: &NodeName) -> String {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"@._-".contains(&byte);
     let mut text = String::new();

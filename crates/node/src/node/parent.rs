@@ -44,13 +44,15 @@ impl Parent {
         }
         let (deliver, packet) = oneshot::channel();
         let (open, stdin) = watch::channel(());
-        // Not a blocking task of tokio: the runtime would wait for that, and `main` could not return while stdin is open.
+        // Read stdin in a plain thread, not in a blocking task. tokio's runtime would wait for such
+        // a task at shutdown, so `main` could not return while stdin is open.
         let reader = thread::Builder::new().name("beamlink-stdin".to_owned());
         let spawned = reader.spawn(move || {
             let packet = StartPacket::read(io::stdin());
             let is_valid = packet.is_ok();
             if deliver.send(packet).is_ok() && is_valid {
-                // An error counts as the end, too.
+                // Discard further input until stdin is closed. Treat a read error as the end of
+                // stdin, too.
                 let _ = io::copy(&mut io::stdin(), &mut io::sink());
             }
             drop(open);
@@ -114,14 +116,16 @@ impl Parent {
     /// Reports that the program is ready, and waits until it has to end.
     pub(super) async fn serve(&self, node: &NodeHandle) -> Result<(), ParentError> {
         let mut terminate = signal(SignalKind::terminate()).map_err(ParentError::Io)?;
-        // Subscribe first: a loss then either fails the message or appears as an event.
+        // Subscribe to events before sending the ready message, so that losing the parent cannot go
+        // unnoticed: either the send fails, or a `Down` event arrives.
         let mut events = node.events();
         let runtime = &node.runtime;
         stderr_log::install();
         let lost = async {
             announce_members(runtime).await;
             runtime.set_phase(Phase::Serving);
-            // A parent of release 0.1.0 ignores the first message.
+            // Tell the parent which version of direct calls we serve, and then that we are ready. A
+            // parent from beamlink 0.1.0 ignores the first message.
             let calls = Term::tuple([Term::atom(direct::NAME), Term::from(direct::VERSION)]);
             for message in [calls, Term::atom("beamlink_ready")] {
                 if node.send(&self.process, &message).await.is_err() {

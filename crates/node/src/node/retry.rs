@@ -79,7 +79,8 @@ impl Error {
             Error::Server(_) | Error::Supervisor(_) => INVALID,
             Error::Subscription(_) | Error::Deserialize(_) | Error::Other(_) => FAILED,
             #[cfg(feature = "eventstore")]
-            // A snapshot or a part of an import may have been stored.
+            // Assume that the request may have had an effect, because a snapshot or a part of an
+            // import may have been stored.
             Error::Store(error) | Error::Backup(BackupError::Store(error)) => {
                 (is_transient(error), true)
             }
@@ -98,7 +99,8 @@ impl Error {
     }
 }
 
-/// Gives the error of a call the questions of [`Error`].
+/// Implements `is_transient` and `may_have_acted` of [`Error`] for a more specific error type, by
+/// its function `$class`. If `$variant` is given, it also implements `answer`.
 macro_rules! questions_of {
     ($type:ident, $class:ident $(, $variant:ident)?) => {
         impl $type {
@@ -168,7 +170,9 @@ fn of_via(error: &ViaError) -> Class {
 
 fn of_call(error: &CallError) -> Class {
     match error {
-        // A server that has exited is usually restarted. Its own reason may be `noproc`.
+        // Treat `noproc` as transient, because a server that has exited is usually restarted. The
+        // call may still have had an effect: the server may have received it, and then exited with
+        // the reason `noproc` itself.
         CallError::NoProcess(_) => UNKNOWN,
         CallError::NodeDown(_) | CallError::Timeout(_) | CallError::Exit(_) => UNKNOWN,
         CallError::NotSent(_, error) => of_connect(error),

@@ -27,7 +27,8 @@ use crate::stderr_log;
 /// ```
 #[must_use = "return it from `main`"]
 pub fn serve<T>(setup: impl AsyncFnOnce(&Node) -> Result<T, Box<dyn Error>>) -> ExitCode {
-    // Only this closure is compiled in the caller's crate.
+    // Box the closure and the value that it returns, so that `exit_code` is not generic. Then only
+    // this closure is compiled in the caller's crate.
     exit_code(Box::new(|tokio, node| {
         Ok(Box::new(tokio.block_on(setup(node))?))
     }))
@@ -56,7 +57,8 @@ fn run(setup: Setup<'_>) -> Result<(), Failure> {
     }
     let tokio = Runtime::new()?;
     let served = run_in(&tokio, setup);
-    // A blocking function that ignores its cancellation must not keep the program alive.
+    // Do not wait for blocking tasks. A blocking function that ignores its cancellation must not
+    // keep the program alive.
     tokio.shutdown_background();
     served
 }

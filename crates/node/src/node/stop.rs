@@ -61,12 +61,15 @@ impl Node {
 
     /// In a box, so that the code is not compiled again in the caller's crate.
     pub(super) fn stop_by(self, limit: Option<Duration>) -> BoxFuture<'static, bool> {
-        // Only the wait for a quiet moment may use this time.
+        // If neither the caller nor a parent has set a time limit, allow extra time. Only the wait
+        // for the cluster to settle (`wait_to_leave`) may use it.
         let extra = match (limit, &self.parent) {
             (None, None) => QUIET,
             _ => Duration::ZERO,
         };
-        // Without a caller who wants to know, a frozen peer must not delay leaving the others.
+        // Wait for the peers to confirm our messages only if the caller gave a limit, and so wants
+        // to know the result. Otherwise skip that flush, so that a frozen peer does not delay
+        // leaving the others.
         let is_asked = limit.is_some();
         let limit = limit.unwrap_or_else(|| self.stop_limit());
         Box::pin(async move {
@@ -74,6 +77,8 @@ impl Node {
             let flush = self.handle.runtime.flushed();
             let mut is_complete = wind_down(&self, limit).await;
             let left = limit.saturating_sub(begin.elapsed());
+            // Keep some of the remaining time back from the flush, for the later steps. Keep more
+            // if the node may have to wait for the cluster to settle before it leaves.
             let kept = match self.handle.visibility.is_restricted(self.runtime()) {
                 true => QUIET.min(left / 2),
                 false => RESERVE.min(left / 20),
@@ -83,6 +88,7 @@ impl Node {
                 false => drop(flush),
             }
             let left = limit.saturating_sub(begin.elapsed());
+            // Keep some time back from that wait, too, for closing the connections.
             let left = (left - RESERVE.min(left / 4)).saturating_add(extra);
             let waiting = Instant::now();
             let quiet = self.handle.visibility.wait_to_leave(self.runtime());
@@ -97,7 +103,8 @@ impl Node {
                 .runtime()
                 .drained(limit.saturating_sub(begin.elapsed()));
             drop(self._alive);
-            // The driver stops the runtime now. If it has panicked, the connections time out.
+            // Dropping `_alive` makes the driver stop the runtime, so wait for the driver. Ignore a
+            // panic of the driver: `drained` then times out.
             let _ = self.driver.await;
             self.epmd.stop().await;
             drained.await && is_complete
@@ -129,7 +136,8 @@ methods_of! { Node, NodeHandle => {
 
 /// Carries out the first three steps of [`Node::stop_within`]. Returns false if time ran out.
 pub(super) async fn wind_down(node: &Node, limit: Duration) -> bool {
-    // After a crash, the parent may be back and start the next program before this one has exited.
+    // Release the name of a supervised program in EPMD first. After a crash, the parent may be back
+    // and start the next program, with the same name, before this one has exited.
     if node.parent.is_some() {
         node.epmd.unregister();
     }
@@ -170,7 +178,8 @@ async fn poll(limit: Duration, holds: impl Fn() -> bool) -> bool {
 /// Does what `sys:terminate(Pid, shutdown)` does, and waits until the process has exited.
 async fn terminate(runtime: &Runtime, pid: Pid) -> Option<CallEnd> {
     let call = runtime.open_call(runtime, pid.into(), |from, _| {
-        // The answer does not have the tag of this call, so only the exit ends the call.
+        // Use the tag `stop` instead of the tag of this call. The process's reply then does not
+        // match, so the call ends only when the process has exited.
         let from = Term::tuple([Term::Pid(from.clone()), Term::atom("stop")]);
         let request = Term::tuple(["terminate", "shutdown"].map(Term::atom));
         Term::tuple([Term::atom("system"), from, request])

@@ -127,11 +127,12 @@ impl Node {
         Box::pin(async {
             let parent = self.parent.as_ref().ok_or(ParentError::NotSupervised)?;
             let served = parent.serve(&self.handle).await;
-            // A program that returns the error by `?` never calls `stop`.
+            // Shut the servers down here if the parent was lost or a server crashed. A program that
+            // returns this error with `?` never calls `stop`.
             if let Err(ParentError::Lost(_) | ParentError::Crashed { .. }) = served {
                 let (begin, limit) = (Instant::now(), self.stop_limit());
                 wind_down(self, limit).await;
-                // The result is an error already.
+                // Ignore whether the flush succeeds, because we return an error anyway.
                 let _ = self.flush(limit.saturating_sub(begin.elapsed())).await;
             }
             served

@@ -153,8 +153,9 @@ impl Visitor {
         })
     }
 
-    /// Starts a visitor that connects on demand, by the route that `find_route` finds then. Until
-    /// it has done so, `route` describes its peer. `host` and `claim` give its name.
+    /// Starts a visitor that connects on demand, and calls `find_route` before each attempt. Until
+    /// it has connected, `route` describes its peer. The visitor's own name is built from the
+    /// number in `claim` and from `host`.
     pub(super) fn reconnecting(
         route: Route,
         host: &str,
@@ -267,13 +268,16 @@ impl Visitor {
     }
 }
 
-/// Asks for the `net_ticktime` of the peer after two seconds, which spares short visits the call,
-/// and then every minute, because it can change. Unlike an rpc, this needs no process there.
+/// Raises the connection's tick time to the peer's `net_ticktime`, if that is longer than ours. It
+/// first asks after two seconds, so that short visits make no such call, and then every minute,
+/// because the value can change. It calls `net_kernel` directly, which unlike an rpc starts no
+/// process on the peer.
 async fn follow_ticktime(runtime: Runtime, visited: Arc<Visited>) {
     tokio::time::sleep(Duration::from_secs(2)).await;
     loop {
         let peer = visited.peer.get();
-        // Nodes in C and Java would hand the request to their application.
+        // Ask only a peer with the `SPAWN` flag. Nodes written in C or Java lack it, and would pass
+        // the request to their application code.
         let is_beam = runtime.is_connected(peer) && runtime.peer_can(peer.atom(), Flags::SPAWN);
         if is_beam && let Some(ticktime) = ask_ticktime(&runtime, peer).await {
             runtime.adopt_ticktime(peer, ticktime);

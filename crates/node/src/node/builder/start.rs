@@ -31,8 +31,8 @@ use crate::{Cookie, NodeName, log, otp, task};
 const ELSEWHERE: Duration = Duration::from_secs(1);
 
 impl NodeBuilder {
-    /// Returns the file that records when this node was last in a cluster. Peers get no `nodeup`
-    /// for a hidden node, so that need not remember when it left.
+    /// Returns the file that records when this node was last in a cluster. A hidden node gets none:
+    /// its peers see no `nodeup` for it, so a quick restart does no harm.
     fn last_life(&self, name: &NodeName) -> Result<Option<LastLife>, StartError> {
         let Some(first) = self.state_folder.as_ref().filter(|_| !self.hidden) else {
             return Ok(None);
@@ -94,13 +94,15 @@ impl NodeBuilder {
         let config = VisibilityConfig {
             free_at: after(restart.unwrap_or(guard)),
             is_exempt: self.hidden || guard.is_zero(),
-            // A node that is only dialled accepts BEAMs at once, unless it has just restarted.
+            // Hold BEAMs back until we have asked a peer only if the node looks for peers, dials
+            // some, or has just restarted. A node that is only dialled accepts BEAMs at once.
             seeks: looks || dials || restart.is_some(),
             reappears: self.at_guest_limit != AtGuestLimit::Hide,
             is_name_open: self.is_name_open,
         };
-        // A fixed port suggests a firewall. That would block the random port of the hidden node,
-        // and each BEAM that dials it would stall for seconds.
+        // Let the temporary hidden node listen for dials only if we use a random port and EPMD. A
+        // fixed port suggests a firewall. That would block the random port of the hidden node, and
+        // each BEAM that dials it would stall for seconds.
         let is_reached = self.dist_port == 0 && self.epmd_mode != EpmdMode::None;
         let listen_at = (is_reached && self.gossip.is_some()).then_some(ListenAt {
             epmd_port: self.epmd_port,
@@ -163,8 +165,8 @@ impl NodeBuilder {
         Box::pin(self.start_parts(joins))
     }
 
-    /// Starts the parts in their order. Unless the node `joins` at once, it neither looks for peers
-    /// nor accepts BEAMs yet.
+    /// Starts all parts of the node in order. If `joins` is false, the node neither looks for peers
+    /// nor accepts BEAMs until `Unjoined::join` is called.
     async fn start_parts(self, joins: bool) -> Result<Node, StartError> {
         let mut name = NodeName::new(&self.name)?;
         let cookie = self.cookie.clone().ok_or_else(|| {
@@ -182,7 +184,8 @@ impl NodeBuilder {
         {
             name = NodeName::new(&format!("{}@{host}", name.name()))?;
         }
-        // A supervised node dials its parent, so nobody has to know its port.
+        // Without EPMD, peers can find the node only at a fixed port, so require one. A supervised
+        // node is exempt, because it dials its parent itself.
         if self.epmd_mode == EpmdMode::None && self.dist_port == 0 && self.parent.is_none() {
             return Err(StartError::NoPort);
         }
@@ -202,7 +205,8 @@ impl NodeBuilder {
         if self.parent.is_some() {
             runtime.set_phase(Phase::Starting);
             runtime.tick_while_blocked();
-            // A new runtime does not have this name yet.
+            // Ignore the result. The start fails only if the server's name is already registered,
+            // which it is not in a new runtime.
             let _ = otp::direct::start(&runtime, &functions);
         }
         let visibility = self.visibility(&runtime, last_life.as_ref());
@@ -216,7 +220,8 @@ impl NodeBuilder {
         // Peers dial as soon as EPMD has our name, so accept connections before registering.
         listener.serve(runtime.clone(), ended.clone());
         let public = self.make_public(&runtime, dist_port).await;
-        // A peer that has connected meanwhile must not keep a node alive that does not start.
+        // Stop the runtime if that has failed. Otherwise a peer that has connected in the meantime
+        // would keep the failed node alive.
         let (epmd, gossip) = public.inspect_err(|_| runtime.stop())?;
         let hidden_events = visibility.start_hidden_node(&runtime).await;
         let (shared, requests) = Shared::new(self.hidden);
@@ -294,7 +299,8 @@ async fn other_owner(runtime: &Runtime, epmd_port: u16, dist_port: u16) -> Optio
     let name = runtime.name();
     let found = runtime.look_up(name, PeerAddress::Epmd(epmd_port)).await;
     let address = *found.ok()?.first()?;
-    // The port alone does not identify us, because nodes on other hosts may have the same one.
+    // The entry is our own if it has our port and an address of this host. The port alone is not
+    // enough, because nodes on other hosts may have the same one.
     if address.port() == dist_port && is_here(address.ip()) {
         return None;
     }
@@ -310,7 +316,8 @@ async fn other_owner(runtime: &Runtime, epmd_port: u16, dist_port: u16) -> Optio
         .await;
     let is_there = match visit {
         Ok((visitor, _)) => {
-            // A port that a host forwards may lead back to us.
+            // Compare the creations to check that we have not reached ourselves. A port that a host
+            // forwards may lead back to this node.
             let ours = runtime.settings().creation;
             let is_other = visitor.peers().iter().any(|peer| peer.creation != ours);
             visitor.stop();
