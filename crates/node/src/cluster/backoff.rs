@@ -48,13 +48,13 @@ impl Backoff {
         rng.random_range(self.first..=ceiling.max(self.first))
     }
 
-    /// Returns a delay like the first one, and counts no attempt.
+    /// Returns a random delay from the range of the first delay, without counting an attempt.
     pub(super) fn first_delay(mut self, rng: &mut impl Rng) -> Duration {
         self.reset();
         self.next_delay(rng)
     }
 
-    /// Returns a delay from the shorter half of those that the first one can have.
+    /// Returns a random delay from the lower half of the range of the first delay.
     pub(super) fn short_delay(self, rng: &mut impl Rng) -> Duration {
         self.first + (self.first_delay(rng) - self.first) / 2
     }

@@ -37,8 +37,8 @@ pub(crate) struct Demand {
 enum Attempt {
     /// Its sender is dropped when the attempt has ended.
     UnderWay(watch::Receiver<()>),
-    /// It failed, or was not allowed. The next one comes after this moment, or once our cookie or
-    /// certificate has changed.
+    /// The attempt failed, or was not allowed. The next one may begin after this instant, or as
+    /// soon as our cookie or certificate changes.
     Failed(Instant, watch::Receiver<()>),
 }
 
@@ -109,7 +109,8 @@ impl Demand {
             if let Err(error) = self.visibility.permit(peer, address).await {
                 return Ok(Err(error));
             }
-            // The peer may have connected to us, and be lost again.
+            // Check again. While we waited for the permission, the peer may have connected to us
+            // and been lost again, which starts a guard time.
             self.shared.may_dial(peer).await?;
             Ok(runtime.connect(peer, address).await)
         };
@@ -138,7 +139,8 @@ impl Connector for Demand {
     ) -> Pin<Box<dyn Future<Output = ()> + Send>> {
         Box::pin(async move {
             if let Some(mut end) = self.attempt(&runtime, &peer) {
-                // It ends with an error, because the sender never sends. The attempt goes on if it takes longer.
+                // Wait until the attempt drops its sender, which never sends, so ignore the result.
+                // After a timeout, the attempt continues in its own task.
                 let _ = timeout(runtime.settings().setup_time, end.changed()).await;
             }
         })

@@ -65,7 +65,8 @@ pub(crate) struct DriverSettings {
     pub(crate) is_supervised: bool,
 }
 
-/// While another node has our name, a caller that wants to dial asks again after this time.
+/// How long a caller that wants to dial must wait before it asks again, while another node has our
+/// name at EPMD.
 const DISPLACED: Duration = Duration::from_secs(1);
 
 /// The result of a task that the driver has spawned.
@@ -104,7 +105,7 @@ pub(crate) struct Driver {
     work: JoinSet<Outcome>,
     /// The dials under way. If the peer connects to us meanwhile, our dial is ended.
     dials: HashMap<NodeName, AbortHandle>,
-    /// Failed connections of unknown nodes. They are counted, so that a flood cannot fill the log.
+    /// Counts the failed connections of unknown nodes, so that a flood of them cannot fill the log.
     strangers: Tally<RefusalKind>,
     /// What the peers run.
     surveys: LibrariesOfPeers,
@@ -124,12 +125,12 @@ pub(crate) struct Driver {
     wording: Wording,
     is_supervised: bool,
     is_defect_logged: bool,
-    /// When to check that discovery has found somebody.
+    /// When to warn if discovery has still found no node.
     silence_ends: Option<Instant>,
     unresolved: Unresolved,
     collisions: Collisions,
-    /// How many more rounds this node may fail to reach a member that it hears, before it warns.
-    /// Zero once it has warned or joined.
+    /// The number of 3 s rounds that remain before this node warns that it hears a member but
+    /// cannot reach it. Zero once it has warned or joined.
     rounds_to_warning: u8,
 }
 
@@ -184,7 +185,8 @@ impl Driver {
         self.started.elapsed()
     }
 
-    /// Converts a time of the membership. Returns `None` if it is too far in the future.
+    /// Converts a time of the membership, which counts from the driver's start, to an `Instant`.
+    /// Returns `None` if it is too far in the future.
     fn instant_at(&self, at: Duration) -> Option<Instant> {
         self.started.checked_add(at)
     }
@@ -224,7 +226,8 @@ impl Driver {
             self.update_presence();
             let counted = self.strangers.next_due().map(Instant::from_std);
             tokio::select! {
-                // These three lead to a `nodeup`: a node is found, it is dialled, and it is up.
+                // The first three branches are the steps of a join: discovery finds a node, a task
+                // dials it, and its connection comes up.
                 reports = self.discovering.next() => self.discovered(reports),
                 Some(outcome) = self.work.join_next() => {
                     if let Ok(outcome) = outcome {
@@ -232,7 +235,8 @@ impl Driver {
                     }
                 }
                 Some(event) = peers.recv() => self.peer_event(event),
-                // No BEAM connects us to the rest of its cluster, so ask for its nodes regularly.
+                // Regularly ask a member which nodes it lists, because no BEAM connects us to the
+                // rest of its cluster.
                 _ = mesh.tick() => {
                     self.ask_random_member();
                     self.ask_while_hidden();
@@ -251,7 +255,7 @@ impl Driver {
                     self.warn_of_silence();
                 }
                 () = until(self.unresolved.due) => self.warn_of_unresolved(),
-                // The last three only wake the loop, whose beginning does their work.
+                // The last three branches only wake the loop. The code at its top does their work.
                 () = until(wakeup) => {}
                 () = visibility_changed => {}
                 Some(()) = async { self.joined.as_mut()?.changed().await.ok() } => {}
@@ -274,7 +278,7 @@ impl Driver {
         self.silence_ends = Some(Instant::now() + reporting::SILENCE);
     }
 
-    /// Tries the peers again that have refused our former cookie or certificate.
+    /// Lets the node retry the peers that have refused our previous cookie or certificate.
     fn credentials_changed(&mut self) {
         self.visibility.credentials_changed();
         self.membership.credentials_changed();
@@ -301,7 +305,7 @@ impl Driver {
         }
     }
 
-    /// Spawns a task that dials `node`, as soon as the visibility permits that.
+    /// Spawns a task that dials `node` as soon as `Visibility` permits that.
     fn start_dial(&mut self, node: NodeName) {
         let (runtime, visibility) = (self.runtime.clone(), self.visibility.clone());
         let (peer, address) = (node.clone(), self.address(&node));
@@ -347,7 +351,8 @@ impl Driver {
             PeerEvent::Up(info) | PeerEvent::Down { info, .. }
                 if info.hidden && is_hidden_node(&info.name) => {}
             PeerEvent::Up(info) => {
-                // Users must hear that this node is hidden before they hear of its connections.
+                // Run the pending visibility actions first, so that users get the event that this
+                // node is hidden before the events of its connections.
                 self.follow_visibility();
                 self.collisions.forget(&info.name);
                 let direction = if info.dialled {
@@ -360,7 +365,8 @@ impl Driver {
                 if direction == Direction::Inbound {
                     self.abandon_dial(&info.name);
                 }
-                // If we are hidden, the connections to members are hidden, too.
+                // Ask visible peers which libraries they run. If this node is hidden, ask hidden
+                // peers too, because its connections to members are then hidden.
                 if !info.hidden || self.runtime.is_hidden() {
                     self.survey(&info);
                 }
@@ -379,7 +385,8 @@ impl Driver {
                     self.visibility.connection_lost(&self.runtime);
                 }
             }
-            // Another guest stops its hidden node once it may be visible, even during a handshake.
+            // Ignore a handshake that the temporary hidden node of another guest has closed. That
+            // guest stops its hidden node once it may be visible, even during a handshake.
             PeerEvent::Refused(failure)
                 if matches!(failure.error, HandshakeError::Closed(_))
                     && failure.peer.as_ref().is_some_and(is_hidden_node) => {}
@@ -422,13 +429,15 @@ impl Driver {
                 is_outdated,
             } => {
                 let awaited = self.dials.remove(&node).is_some();
-                // The membership hears of a success by PeerEvent::Up.
+                // Report only failures here. The membership learns of a success from
+                // `PeerEvent::Up`.
                 if awaited && let Err(error) = result {
                     self.warn_of_collisions(&node, &error);
                     let refusal = Refusal::from(&error);
                     self.shared.count_refused(refusal.kind);
                     self.membership.dial_failed(now, &node, refusal);
-                    // The peer has seen the old cookie or certificate, so the new one gets a try.
+                    // If our cookie or certificate has changed during the dial, cancel the wait
+                    // that this failure has started. The peer has seen only the old one.
                     if is_outdated {
                         self.credentials_changed();
                     }
@@ -463,7 +472,8 @@ impl Driver {
                 sleep(*moment).await;
                 let _question = questions.acquire_owned().await;
                 let restrict = |applications: &[&str]| visibility.is_restricted_by(applications);
-                // Without the box, each waiting task would take 12 KiB, for each of many peers.
+                // Box the future. Otherwise each waiting task would take 12 KiB, and there may be
+                // many peers.
                 let Some(survey) = Box::pin(libraries::ask(&runtime, &peer.name, restrict)).await
                 else {
                     return Outcome::Done;
@@ -479,7 +489,8 @@ impl Driver {
 
     /// Warns of each library that would count this node as one of its own.
     fn surveyed(&mut self, node: &NodeName, survey: LibrariesInUse) {
-        // Swarm must not meet a guest while it starts.
+        // A peer is robust, which allows quick reconnections, only if it runs neither ExESDB nor
+        // Swarm. Swarm counts because a guest must not connect while Swarm is starting.
         let robust = !survey.restricts_guests && !survey.libraries.contains(&Library::Swarm);
         self.membership.surveyed(self.now(), node, robust);
         let (own, hidden) = (self.runtime.name().clone(), self.runtime.is_hidden());
@@ -490,7 +501,8 @@ impl Driver {
             }
         }
         log!(debug, %node, robust, "surveyed");
-        // Only a BEAM answers a survey.
+        // Tell `Visibility` which connected peers are BEAMs. These are the peers that have answered
+        // the question about their libraries, because only a BEAM answers it.
         let peers = self.runtime.peers().into_iter().map(|peer| peer.name);
         let beams = Vec::from_iter(peers.filter(|peer| self.surveys.has_answered(peer)));
         self.visibility.met(&own, &beams);
@@ -520,7 +532,8 @@ impl Driver {
         }
     }
 
-    /// Follows the loss or the return of our name at EPMD.
+    /// Handles a change of our registration with EPMD. While another node has our name there, this
+    /// node does not dial.
     fn registration_changed(&mut self) {
         let state = self.epmd.borrow().clone();
         match &state {
@@ -541,7 +554,7 @@ impl Driver {
 
     fn answer(&mut self, request: Request) {
         match request {
-            // The caller may have gone.
+            // Ignore a failed send, because the caller may have stopped waiting.
             Request::Look(asker) => drop(asker.send(self.overview())),
             Request::Outage(node, asker) => {
                 let outage = self.membership.outage(self.now(), &node);
@@ -581,7 +594,8 @@ impl Driver {
         }
     }
 
-    /// Asks one member for its nodes. The choice is random, so that each is asked in time.
+    /// Asks one member which nodes it lists. The choice is random, so that each member is asked
+    /// eventually.
     fn ask_random_member(&mut self) {
         let members: Vec<&NodeName> = self.membership.members().collect();
         if let Some(peer) = members.choose(&mut rand::rng()) {

@@ -140,7 +140,8 @@ struct Gateways<'a> {
     runtime: &'a Runtime,
     peer: &'a NodeName,
     nodes: Vec<NodeName>,
-    /// Those of `nodes` that count only because their code server did not answer.
+    /// The nodes in `nodes` that are there only because their code server did not answer, so that
+    /// they may or may not have the gateway.
     suspected: Vec<NodeName>,
     /// The other nodes that did not answer, and may be among them.
     silent: Vec<NodeName>,
@@ -167,7 +168,8 @@ impl<'a> Gateways<'a> {
                 (Answer::Timeout, _) if node == *peer => return Err(RpcError::Timeout(LIMIT)),
                 (Answer::Timeout, _) => silent.push(node),
                 (Answer::Value(Term::Pid(_)), _) => found.push(node),
-                // The code server of a booting node may be busy.
+                // Count the node as a gateway if its code server does not answer. It may be a
+                // gateway that is still booting, and whose code server is busy.
                 (Answer::Value(_), Answer::Timeout) => {
                     suspected.push(node.clone());
                     found.push(node);
@@ -258,7 +260,8 @@ async fn multicall(
         Ok((source, _)) if source.as_str() == "erpc" => Answer::Timeout,
         _ => Answer::Failure(value),
     };
-    // A node without an answer has not answered in time.
+    // If the peer has returned fewer answers than there are nodes, treat the missing ones as
+    // timeouts.
     let answers = answers
         .into_iter()
         .map(answer)

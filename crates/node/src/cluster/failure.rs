@@ -29,7 +29,8 @@ impl From<&HandshakeError> for RefusalKind {
             HandshakeError::Tls | HandshakeError::NoTls(_) => RefusalKind::Tls,
             HandshakeError::Closed(_) => RefusalKind::Closed,
             HandshakeError::Silent { .. } => RefusalKind::Silent,
-            // A wrong name, an unknown status, our own challenge, or bytes that are no handshake.
+            // The remaining errors are a wrong name, an unknown status, our own challenge sent back
+            // to us, and bytes that are not a handshake.
             _ => RefusalKind::Garbage,
         }
     }
@@ -65,7 +66,8 @@ impl From<&DialError> for Refusal {
             }
             DialError::Via { .. } => (RefusalKind::PortClosed, None),
             DialError::Handshake(failure) => return failure.into(),
-            // After its stop, a node makes no connection. That is no fault of the peer.
+            // Treat a dial after this node has stopped like `AlreadyConnected`, which the
+            // membership does not report. The peer is not at fault.
             DialError::AlreadyConnected { .. } | DialError::Stopped { .. } => {
                 (RefusalKind::AlreadyConnected, None)
             }

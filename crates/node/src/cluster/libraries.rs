@@ -67,11 +67,13 @@ impl Library {
         match self {
             Library::Horde => name.ends_with(".NodeListener"),
             Library::Quantum => name.ends_with(".NodeSelectorBroadcaster"),
-            // The application always starts this one ring, and it has no nodes.
+            // Ignore the ring `HashRing.Worker`. The application always starts it, and it has no
+            // nodes.
             Library::Libring => {
                 name.starts_with("libring_") && name != "libring_Elixir.HashRing.Worker"
             }
-            // The cache `sessions` has the ring `sessions_router`.
+            // Look for a cache with a ring. The ring of the cache `sessions` is registered as
+            // `sessions_router`.
             Library::Cachex => name
                 .strip_suffix("_router")
                 .is_some_and(|cache| registered.contains(&cache)),
@@ -91,7 +93,7 @@ impl Library {
             Library::Swarm => {
                 name.starts_with("remsh")
                     || ["_maint_", "_upgrader_"].iter().any(|part| {
-                        // `^.+_maint_.+$`: something must stand on both sides.
+                        // Swarm's pattern is `^.+_maint_.+$`, so require a character on both sides.
                         let at = name.find(part);
                         at.is_some_and(|at| at > 0 && at + part.len() < name.len())
                     })

@@ -17,8 +17,8 @@ use super::record::{Attempt, Link, Next, Record};
 use super::snapshot::NodeView;
 use crate::{NodeName, is_of_guest};
 
-/// The average time between two look-ups of host names that have not resolved. It gives each of 16
-/// names its turn within 10 s.
+/// The average time between two look-ups of host names that have not resolved. At this rate, each
+/// of 16 such names is looked up within 10 s.
 const UNRESOLVED_EVERY: Duration = Duration::from_millis(500);
 
 /// A state machine that decides which nodes to dial and when, and reports which nodes have joined
@@ -58,7 +58,7 @@ pub struct Membership {
     candidates: Candidates,
     stranger_dials: Pace,
     stranger_reports: Pace,
-    /// Limits the strangers whose first heartbeat is followed by look-ups.
+    /// Limits for how many strangers a first heartbeat starts a series of look-ups.
     followed_strangers: Pace,
     unresolved_look_ups: Pace,
     quiet_until: Duration,
@@ -94,8 +94,9 @@ impl Membership {
                 config.stranger_every.saturating_mul(8),
                 config.stranger_burst,
             ),
-            // Following a stranger takes about five attempts. Without a limit of its own, a flood
-            // would use up the dials for strangers that are heard twice, and align all guests.
+            // Give these look-ups a lower limit of their own, because each series takes about five
+            // attempts. Otherwise a flood of heartbeats would use up the attempts that strangers
+            // with a second heartbeat need, and all guests would dial at the same moments.
             followed_strangers: Pace::new(
                 config.stranger_every.saturating_mul(8),
                 config.stranger_burst / 4,
@@ -119,7 +120,9 @@ impl Membership {
         record.heard = Some((now, from));
         if !record.is_connected() {
             record.source.get_or_insert(from.ip());
-            // A guest is never stuck in a dial, so its next heartbeat will come.
+            // Start look-ups after the first heartbeat of a member, but not of a guest. A
+            // libcluster node sends no heartbeats while it is stuck in a dial, whereas a guest's
+            // next heartbeat always comes.
             let is_first = record.is_unseen() && node.is_of_member() && !record.is_unresolved();
             record.sight(now, None, &self.config, &mut self.rng);
             if is_first && (record.is_trusted() || self.followed_strangers.take(now)) {
@@ -239,8 +242,9 @@ impl Membership {
             return;
         };
         let lived = now.saturating_sub(link.since);
-        // After a short connection we pause our heartbeats, so that the peer does not dial again at
-        // once. That cannot help if the peer keeps dialling although they are paused already.
+        // After a short connection, pause our heartbeats, so that the peer does not dial again at
+        // once. Do not extend the pause if the peer keeps dialling although the heartbeats are
+        // already paused (`unasked`), because that would not help.
         let unasked = link.direction == Direction::Inbound
             && link.since < self.quiet_until
             && record.has_flapped();
@@ -295,8 +299,9 @@ impl Membership {
         self.trim(now);
     }
 
-    /// Records a lookup of a node whose port is known without EPMD. It succeeds for a dead node,
-    /// too, so that node must not take a slot from those that have shown signs of life.
+    /// Records a successful look-up of a node whose port is known without EPMD. Such a look-up
+    /// succeeds even if the node is down. The record is marked, so that this node does not take a
+    /// dial slot from nodes that have shown real signs of life.
     pub(crate) fn found_without_epmd(&mut self, now: Duration, node: &NodeName) {
         if let Some(record) = self.records.get_mut(node) {
             record.has_fixed_port = true;
@@ -319,8 +324,8 @@ impl Membership {
         }
     }
 
-    /// Records that `node` has proven the cookie, and that its dial was refused nevertheless. That
-    /// is a sign of life like a heartbeat.
+    /// Records that we have refused a dial of `node` although it has proven the cookie. That counts
+    /// as a sign of life, like a heartbeat, so this node will look it up and dial it.
     pub(crate) fn turned_away(&mut self, now: Duration, node: &NodeName) {
         if self.admit(now, node, Trustworthiness::Trusted, None)
             && let Some(record) = self.records.get_mut(node)
@@ -332,7 +337,8 @@ impl Membership {
         }
     }
 
-    /// Lets the attempt on `node` go on without a slot, because it may never end.
+    /// Stops counting the attempt on `node` against the limit of concurrent attempts, because it
+    /// may never finish. The attempt itself continues.
     pub(crate) fn free_slot(&mut self, node: &NodeName) {
         let record = self.records.get_mut(node);
         if let Some(queue) = record.and_then(|record| record.attempt.as_mut()?.queue.take()) {
@@ -559,7 +565,7 @@ impl Membership {
         Queue::ALL.into_iter().find_map(due)
     }
 
-    /// Returns when the pace of `queue` allows its next attempt.
+    /// Returns when the rate limit of `queue` allows its next attempt.
     fn ready_at(&self, queue: Queue) -> Duration {
         match queue {
             Queue::Stranger => self.stranger_dials.ready_at(),
@@ -618,7 +624,8 @@ impl Membership {
         self.candidates.rank_again(node, record.rank.as_ref(), None);
     }
 
-    /// Forgets unconnected nodes beyond the limit. A lost connection or a failed dial adds one.
+    /// Forgets unconnected nodes while there are more than the limit. Their number can exceed it
+    /// after a lost connection or a failed dial.
     fn trim(&mut self, now: Duration) {
         while let Some(node) = self.candidates.surplus(now) {
             self.counters.evicted += 1;

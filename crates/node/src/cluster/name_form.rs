@@ -18,26 +18,28 @@ use crate::term::Term;
 /// How long a peer may take to say what it is.
 const LIMIT: Duration = Duration::from_secs(2);
 
-/// What the form of our name means for this node. Each variant has the BEAM that decides it.
+/// What this node does about the form of its name, short or long. Each variant holds the BEAM whose
+/// name has decided that.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum NameForm {
     /// BEAMs can dial this node.
     Fits(NodeName),
-    /// This node takes a name in the form of that BEAM's, before anybody lists it.
+    /// This node restarts under a name with the same form as that BEAM's, before any node lists it.
     Rename(NodeName),
     /// This node keeps its name, and dials the BEAMs itself.
     DialOnly(NodeName),
 }
 
 impl NameForm {
-    /// Decides by the `beams` that have proven the cookie. Returns `None` if there are none.
-    /// `is_open` says that our name may still change.
+    /// Compares the form of the name `own` with those of `beams`, which have proven the cookie.
+    /// Returns `None` if there are no BEAMs. `is_open` says whether our name may still change.
     pub(crate) fn decide(own: &NodeName, is_open: bool, beams: &[NodeName]) -> Option<NameForm> {
         let with_form = |is_long| beams.iter().find(|beam| beam.is_long() == is_long).cloned();
         let (same, other) = (with_form(own.is_long()), with_form(!own.is_long()));
         match (same, other, is_open) {
             (None, None, _) => None,
-            // If the BEAMs have both forms, no name suits all of them, so ours stays.
+            // Keep our name if any BEAM has its form. If other BEAMs have the other form, no name
+            // would suit all of them.
             (Some(same), _, _) => Some(NameForm::Fits(same)),
             (None, Some(other), true) => Some(NameForm::Rename(other)),
             (None, Some(other), false) => Some(NameForm::DialOnly(other)),
@@ -47,7 +49,7 @@ impl NameForm {
 
 /// Returns whether the connected `peer` is a BEAM, and not a guest or a node in C or Java.
 pub(crate) async fn is_beam(over: &Runtime, peer: &NodeName) -> Result<bool, RpcError> {
-    // Every BEAM runs functions for others.
+    // A peer without the flag `SPAWN` is not a BEAM, because every BEAM runs functions for others.
     if !over.peer_can(peer.atom(), Flags::SPAWN) {
         return Ok(false);
     }

@@ -163,9 +163,9 @@ pub struct Wording {
     pub(crate) is_gossip_authenticated: bool,
     /// The flags that a printed command needs to reach the same nodes, with a space before each.
     pub(crate) command_flags: String,
-    /// Whether the env file came through stdin, where a pasted command would not find it.
+    /// Whether the env file was read from stdin. A suggested command could then not read it again.
     pub(crate) is_env_from_stdin: bool,
-    /// Whether a variable of ExESDB is set.
+    /// Whether one of ExESDB's environment variables is set.
     pub(crate) expects_exesdb: bool,
 }
 
@@ -220,7 +220,7 @@ impl Wording {
                         "see \"If the nodes run in Docker\" in \
                          docs/guides/join-an-exesdb-cluster.md, or else docs/SAFETY.md",
                     ),
-                    // The message ends with a command.
+                    // The message ends with a command, so append the flags that this command needs.
                     false => message + &self.command_flags,
                 },
             },
@@ -269,7 +269,8 @@ impl Wording {
                 self.cookie_origin
             ),
             kind if refusal.detail.is_empty() => kind.to_string(),
-            // These are about our own name, which the doctor does not use.
+            // Do not suggest the doctor. These errors concern our own name, which the doctor does
+            // not use.
             RefusalKind::AlreadyConnected | RefusalKind::NameTaken => refusal.detail.clone(),
             _ => format!("{}; see {doctor}", refusal.detail),
         };
@@ -283,7 +284,8 @@ impl Wording {
     }
 }
 
-/// Returns the end of the warning about a heartbeat that our gossip secret does not fit.
+/// Returns the advice to append to the warning about a heartbeat that does not match our gossip
+/// secret.
 fn remedy_for_secret(kind: VerdictKind, wording: &Wording) -> &'static str {
     match kind {
         VerdictKind::PlainButSecret => "; to join that node, add --no-secret",

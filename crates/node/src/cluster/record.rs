@@ -1,6 +1,14 @@
 //! The record of one node: everything that is remembered about it, and what to do about it next.
 //! [`state`] has its states and their transitions.
 //!
+//! # Terms
+//! - An *attempt* is a dial or a look-up in EPMD.
+//! - A *sign of life* is a heartbeat, a successful look-up, a connected peer that lists the node,
+//!   or a dial by the node that we refused although it has proven the cookie.
+//! - To *follow* a node is to look it up about once a second after another sign of life.
+//! - A node is *robust* if it runs neither ExESDB nor Swarm, so that quick reconnections cannot
+//!   harm it.
+//!
 //! # Deadlines
 //! Three times say when the next attempt may begin, and each is at most as late as the one below
 //! it. The fourth says when the record ends.
@@ -55,7 +63,8 @@ const MOMENT: Duration = Duration::from_secs(1);
 /// The time after which a connected node has started its applications.
 const BOOTED: Duration = Duration::from_secs(5);
 
-/// If no peer has listed a node for so long, the next report is news. Peers are asked every 3 s.
+/// If no peer has listed a node for this long, the next report of it ends the long wait after a
+/// failed attempt. Peers are asked every 3 s.
 const UNREPORTED: Duration = Duration::from_secs(10);
 
 /// What is to be done about a node when its time has come.
@@ -73,7 +82,7 @@ pub(super) enum Next {
 /// A dial or a look-up that is under way.
 #[derive(Debug)]
 pub(super) struct Attempt {
-    /// The queue whose slot it holds, if it still holds one.
+    /// The queue against whose limit the attempt counts. `None` once its slot has been freed.
     pub(super) queue: Option<Queue>,
     pub(super) since: Duration,
     pub(super) is_look_up: bool,
@@ -82,7 +91,7 @@ pub(super) struct Attempt {
 /// Why we believe that the node belongs to the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Trust {
-    /// Nothing vouches for it: anybody can send a heartbeat.
+    /// There is no evidence, because anybody can send a heartbeat.
     None,
     /// A connected peer knows the node.
     Known,
@@ -142,15 +151,15 @@ pub(super) struct Record {
     touched: Duration,
     /// When a peer last listed the node, unless that was before its last connection.
     known_at: Option<Duration>,
-    /// The waits after connections that did not last.
+    /// The backoff after short-lived connections.
     flaps: Backoff,
-    /// The waits after attempts that failed.
+    /// The backoff after failed attempts.
     backoff: Backoff,
     /// Whether `backoff` is that for attempts that cost the peer a line in its log.
     quiet: bool,
     /// No attempt before this time.
     pub(super) not_before: Duration,
-    /// What `not_before` shrinks to if the node shows that it is back.
+    /// The earlier time to which `not_before` is lowered if the node shows a sign of life.
     soonest: Duration,
     /// Until then a dial could harm the node, because its connection was lost a moment ago.
     guarded_until: Duration,
@@ -223,7 +232,8 @@ impl Record {
     }
 
     pub(super) fn queue(&self) -> Queue {
-        // A look-up that has asked nobody counts only if the node is given or listed, too.
+        // If the port is known without EPMD, a look-up succeeds without contacting the node. Count
+        // such look-ups as signs of life only if the node is also configured or listed.
         let look_ups_count = !self.has_fixed_port || self.is_wanted_always();
         let is_evidence = |signs: &Signs| look_ups_count || !signs.looked_up;
         let has_signs = self.state.signs().is_some_and(is_evidence);
@@ -247,8 +257,9 @@ impl Record {
         }
     }
 
-    /// Returns whether the node was lost, and nothing but our own search says that it should be
-    /// there. Nodes leave clusters all the time, so its absence is not worth a warning.
+    /// Returns whether the node was lost, is not configured, and has shown no sign of life except
+    /// in our own look-ups. Nodes leave clusters all the time, so its absence is not worth a
+    /// warning.
     pub(super) fn has_left_cluster(&self) -> bool {
         let is_only_sought = self.state.signs().is_none_or(|signs| signs.looked_up);
         self.lost.is_some() && !self.named && is_only_sought
@@ -295,8 +306,8 @@ impl Record {
         self.named || self.listed
     }
 
-    /// Returns how long the node must show signs of life before it is dialled. The grace protects
-    /// Swarm and ExESDB while they start, so a node that runs neither needs none.
+    /// Returns how long the node must show signs of life before it is dialled. This grace period
+    /// protects Swarm and ExESDB while they start, so it is zero for a node that runs neither.
     fn grace(&self, config: &MembershipConfig) -> Duration {
         match self.robust {
             true => Duration::ZERO,
@@ -322,10 +333,11 @@ impl Record {
         })
     }
 
-    /// Notes a sign of life. The node becomes due once signs have continued for its grace, and its
-    /// backoff is over. It is due only for a moment, because it may crash and boot again.
+    /// Records a sign of life. The node becomes due for a dial once it has shown signs for the
+    /// whole grace period, and its backoff is over. The dial must follow within `MOMENT` of the
+    /// last sign, because the node may crash and boot again.
     ///
-    /// If the sign is a look-up, `look_up` says when that began.
+    /// If the sign is a successful look-up, `look_up` is the time at which that began.
     pub(super) fn sight(
         &mut self,
         now: Duration,
@@ -336,9 +348,10 @@ impl Record {
         let found = look_up.is_some();
         let is_continued = |signs: &Signs| {
             let is_within = |gap| now <= signs.last.saturating_add(gap);
-            // EPMD lists a node that has crashed and is booting again. So a look-up continues only
-            // a sign of the last moment, or the look-up before it. How long it has taken itself
-            // does not count, or else a slow resolver would prevent each dial.
+            // A look-up continues the series of signs only if the last sign is very recent, or if
+            // it began soon after the previous successful look-up. After a longer pause, EPMD may
+            // list a node that has crashed and is booting again. The duration of the look-up itself
+            // does not count, or else a slow resolver would prevent every dial.
             let follows = |begun: Duration| {
                 let pause = config.grace.saturating_add(MOMENT);
                 let is_next = |found: Duration| begun <= found.saturating_add(pause);
@@ -376,7 +389,8 @@ impl Record {
             State::Due(_, at) => State::Due(signs, at),
             State::Missed(_, turn) if is_ready => State::Due(signs, turn),
             State::Missed(_, turn) => State::Missed(signs, turn),
-            // All guests get a heartbeat at the same time, but each has its own look-ups.
+            // Dial at once after a look-up, and with a random delay after any other sign. All
+            // guests receive a heartbeat at the same time, whereas each does its own look-ups.
             _ if is_ready && found => State::Due(signs, now),
             _ if is_ready => {
                 let spread = rng.random_range(Duration::ZERO..=config.spread.min(MOMENT));
@@ -386,11 +400,13 @@ impl Record {
         };
     }
 
-    /// Lets look-ups follow the heartbeat that has just arrived. A libcluster node sends no other
-    /// while it dials a host that does not answer, such as ours (docs/PROTOCOL.md, 6.3).
+    /// Starts regular look-ups of the node after a sign of life such as a heartbeat. A libcluster
+    /// node sends no further heartbeat while it dials a host that does not answer, which may be
+    /// ours (docs/PROTOCOL.md, 6.3).
     pub(super) fn follow(&mut self, rng: &mut impl Rng) {
         if let State::Seen(signs) = &mut self.state {
-            // All guests hear a heartbeat at the same time.
+            // Choose the interval at random, because all guests receive a heartbeat at the same
+            // time.
             signs.followed_every = Some(rng.random_range(MOMENT * 3 / 4..=MOMENT));
         }
     }
@@ -434,7 +450,8 @@ impl Record {
             self.end_long_wait(now);
         }
         self.sight(now, None, config, rng);
-        // The backoff and the refusal of a failed dial must last until the next report.
+        // Keep the record until the next report by a peer, so that the backoff and the refusal of a
+        // failed dial are not forgotten in between.
         self.keep(now.saturating_add(config.expiry));
         if self.trust == Trust::None {
             self.trust = Trust::Known;
@@ -519,7 +536,8 @@ impl Record {
             config.guard.saturating_add(spread)
         };
         let wait = match reason {
-            // No monitor has noticed the hidden connection, and our turn lasts only seconds.
+            // Reconnect without a wait. No monitor of visible nodes has noticed the hidden
+            // connection, and our turn to become visible lasts only a few seconds.
             DownReason::BecomesVisible => Duration::ZERO,
             _ => wait.max(self.flaps.next_delay(rng)),
         };

@@ -57,7 +57,7 @@ struct Members {
 }
 
 impl Shared {
-    /// And what is said to the driver through it.
+    /// Creates the shared state. Also returns the receiver of the requests to the driver.
     pub(crate) fn new(hidden: bool) -> (Arc<Shared>, UnboundedReceiver<Request>) {
         let (events, unheard) = broadcast::channel(KEPT);
         let members = Members {
@@ -115,10 +115,11 @@ impl Shared {
     /// Returns where `node` may be dialled now.
     ///
     /// # Errors
-    /// Returns how long it must not be dialled. Once the driver has ended, this is the longest time there is, and nobody asks again.
+    /// Returns how long it must not be dialled. Once the driver has ended, that time is zero.
     pub(crate) async fn may_dial(&self, node: &NodeName) -> Result<PeerAddress, Duration> {
         let (sender, answer) = oneshot::channel();
-        // If the driver has ended, it drops the sender.
+        // Ignore a failed send. If the driver has ended, the request is dropped with its `sender`,
+        // so the next line does not wait.
         let _ = self.driver.send(Request::MayDial(node.clone(), sender));
         answer.await.unwrap_or(Err(Duration::ZERO))
     }
@@ -176,7 +177,7 @@ impl Shared {
         let hides_all = members.hidden || members.is_beyond_limit;
         members.of_cluster.note(&event, hides_all);
         if let Some(events) = &members.events {
-            // There may be no receiver.
+            // Ignore the error, which only means that there is no receiver.
             let _ = events.send(event);
         }
     }
@@ -199,7 +200,8 @@ impl Shared {
             if rest.len() <= KEPT {
                 return Events::new(Vec::new(), Some(rest));
             }
-            // Some are lost, and the nodes that are up may be among them.
+            // The buffer has overflowed, and the lost events may include `Up` events. So start with
+            // the connected nodes instead, and report how many events were missed.
             missed = rest.len() as u64;
         }
         let missed = (missed > 0).then_some(Event::Missed { count: missed });

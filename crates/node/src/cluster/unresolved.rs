@@ -26,7 +26,8 @@ pub fn hosts_command<'a>(heard: impl Iterator<Item = (&'a NodeName, IpAddr)>) ->
 
 /// Returns the command that runs the subcommand `run` in a container of Docker's `network`.
 pub fn container_command(network: &str, run: &str) -> String {
-    // The doctor must be able to run beside the guest, and nobody dials it.
+    // Only `join` gets a fixed container name, host name and volume. The doctor must be able to run
+    // while the guest's container exists, and no node dials the doctor.
     let guest = match run {
         "join" => " --name guest --hostname guest -v guest:/state",
         _ => "",
@@ -45,7 +46,8 @@ pub fn docker_network(source: IpAddr) -> Option<String> {
 /// Returns the interface whose network contains `source`.
 pub fn interface_towards(source: IpAddr) -> Option<String> {
     let interfaces = if_addrs::get_if_addrs().ok()?.into_iter();
-    // Only this host can send from an interface that is down, such as an unused bridge of Docker.
+    // Skip an interface that is down, such as an unused Docker bridge, unless `source` is its own
+    // address. Only this host can send from such an interface.
     let usable = interfaces.filter(|interface| interface.is_oper_up() || interface.ip() == source);
     let networks = usable.filter_map(|interface| match interface.addr {
         IfAddr::V4(own) => Some((interface.name, own.ip, own.netmask)),
@@ -67,7 +69,8 @@ fn narrowest_network<Name>(
     Some(containing.min_by_key(|(_, _, netmask)| !netmask)?.0)
 }
 
-/// Docker names a bridge by the first twelve digits of its network's id.
+/// Returns the Docker network id in the interface name `bridge`. Docker names a bridge `br-`
+/// followed by the first twelve digits of that id.
 fn network_of_bridge(bridge: &str) -> Option<&str> {
     let is_id = |id: &&str| id.len() == 12 && id.bytes().all(|byte| byte.is_ascii_hexdigit());
     bridge.strip_prefix("br-").filter(is_id)

@@ -32,7 +32,8 @@ impl Driver {
                 }
                 Action::Explain(reason) => log!(info, "{reason}"),
                 Action::Hide(event) => {
-                    // Its notice goes on to `--force-visible`, which the log should not advertise.
+                    // Log the event itself instead of calling `tell`. The notice that `tell` logs
+                    // also mentions `--force-visible`, which the log should not advertise.
                     log!(warn, "{event}");
                     self.shared.tell(event);
                 }
@@ -44,7 +45,8 @@ impl Driver {
                 Action::FreeSlot(node) => self.membership.free_slot(&node),
                 Action::Reconnect => {
                     self.tell(Event::Visible);
-                    // These were permitted as hidden connections, and would now be visible ones.
+                    // Cancel the dials that are under way. They were permitted as hidden
+                    // connections, and would now become visible ones.
                     self.abandon_dials();
                     for peer in self.runtime.peers() {
                         let is_member = peer.hidden && !peer.name.is_visitor();
@@ -63,7 +65,8 @@ impl Driver {
                 let visibility = self.visibility.clone();
                 self.spawn(async move { visibility.ask_caller(&info.name).await });
             }
-            // A refused dial says nothing about the cluster, so it is only reported.
+            // Only report a handshake that the hidden node has refused. It says nothing about
+            // whether this node may become visible.
             PeerEvent::Refused(_) => self.peer_event(event),
             _ => {}
         }
@@ -84,7 +87,8 @@ impl Driver {
         }
     }
 
-    /// Asks a node that discovery has just found, unless this node may already connect to it.
+    /// Asks a node that discovery has just found whether this node may become visible. Does nothing
+    /// once this node is visible or hidden, or if that node was already asked.
     pub(super) fn ask_discovered(&mut self, node: NodeName) {
         if self.visibility.heard(&node) {
             let (visibility, address) = (self.visibility.clone(), self.address(&node));

@@ -16,7 +16,8 @@ use crate::{NodeName, log};
 
 /// How many dials in a row a peer must answer with `nok` before the warning.
 const FEWEST_NOKS: u32 = 3;
-/// For how long it must do so. A single slow dial of the peer ends after 7 s.
+/// For how long a peer must keep answering `nok` before the warning. A single slow dial of the peer
+/// ends after 7 s, and must not cause one.
 const SHORTEST_TIME: Duration = Duration::from_secs(10);
 /// How many peers are remembered.
 const MOST_PEERS: usize = 256;
@@ -53,14 +54,16 @@ impl Collisions {
         self.has_warned
     }
 
-    /// Ends the series of `peer`, which has connected or has failed in another way.
+    /// Resets the count of `nok` answers of `peer`, which has connected or has failed in another
+    /// way.
     pub(super) fn forget(&mut self, peer: &NodeName) {
         self.peers.remove(peer);
     }
 }
 
 impl Driver {
-    /// Notes that our dial of `peer` has failed with `error`, and warns if `nok` keeps us out.
+    /// Records that our dial of `peer` has failed with `error`, and warns if the peer keeps
+    /// answering `nok`.
     pub(super) fn warn_of_collisions(&mut self, peer: &NodeName, error: &DialError) {
         if !error.is_nok() {
             self.collisions.forget(peer);

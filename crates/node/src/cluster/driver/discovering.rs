@@ -151,7 +151,7 @@ impl Driver {
     /// Tells the strategies which name they may announce, and from when on.
     pub(super) fn update_presence(&mut self) {
         let name = self.visibility.announced(self.runtime.name());
-        // Without our name at EPMD no peer can find our port, so send no heartbeats.
+        // Send no heartbeats while EPMD has lost our name, because no peer could find our port.
         let is_lost = matches!(*self.epmd.borrow(), EpmdState::Lost(_));
         let quiet_until = self.membership.quiet_until();
         let silent_until = self.instant_at(quiet_until).filter(|_| !is_lost);
@@ -166,7 +166,8 @@ impl Driver {
     pub(super) fn discovered(&mut self, reports: Vec<(usize, Report)>) {
         for (strategy, report) in reports {
             match report {
-                // Another guest that may not be seen yet announces its hidden node.
+                // Ignore the temporary hidden node of another guest. That guest announces it while
+                // it may not be visible yet.
                 Report::Heard(node, _) if is_hidden_node(&node) => {}
                 Report::Heard(node, from) => {
                     self.membership.heard(self.now(), &node, from);
@@ -193,7 +194,8 @@ impl Driver {
                 } => self.tell(Event::HeartbeatRejected {
                     address,
                     kind: Mismatch::KIND,
-                    // Without a detail, the log would show only the kind, which blames the sender.
+                    // Always give a detail. Without one, the log would show only the kind of
+                    // rejection, which blames the sender.
                     detail: detail.or_else(|| Some(format!("{count} more: {mismatch}"))),
                     count,
                 }),
@@ -220,8 +222,9 @@ impl Driver {
         }
         for node in change.added {
             self.membership.listed(now, &node);
-            // Its answer may restart this node under another name, which restarts the grace period.
-            // So ask now, instead of waiting for that period twice.
+            // Ask a node with the other form of name, short or long, at once. Its answer may
+            // restart this node under another name, and the grace period would then have to pass a
+            // second time.
             if node.is_long() != self.runtime.name().is_long() {
                 self.ask_discovered(node);
             }

@@ -16,21 +16,23 @@ use crate::{NodeName, log};
 /// at least every 5 s, and lists are read as often.
 pub(super) const SILENCE: Duration = Duration::from_secs(10);
 
-/// For how many rounds of 3 s a member may be heard but not reached before that is reported. With a
-/// fixed port, members can dial this node only after 10 s.
+/// For how many rounds of 3 s this node may hear a member without reaching it before it warns. The
+/// time must exceed 10 s, because members can dial a node with a fixed port only after that.
 pub(super) const ROUNDS_KEPT_OUT: u8 = 5;
 
-/// A node that comes and goes without a pause must not fill the disk. A thousand nodes may come at
-/// once.
+/// Limits the lines in the log, so that a node that keeps connecting and disconnecting cannot fill
+/// the disk. The limit is high, because a thousand nodes may connect at once.
 static LOGGED: Throttle = Throttle::with_most(2_000);
 
 impl Driver {
     /// Logs `event`, and sends it to the streams of events.
     pub(super) fn tell(&mut self, event: Event) {
         let is_worth_a_line = match event {
-            // The parent's cluster logs its own members, and the follower warns of a missing one.
+            // A supervised program does not log these. The parent's cluster logs its own members,
+            // and the task that follows the parent's connections warns if one is missing.
             Event::Up { .. } | Event::Down { .. } | Event::Refused { .. } => !self.is_supervised,
-            // One warning has the fix for the whole cluster.
+            // Log this only for the first node, because that warning has the fix for the whole
+            // cluster.
             Event::ExEsdbDefect { .. } => !std::mem::replace(&mut self.is_defect_logged, true),
             _ => true,
         };
@@ -40,11 +42,12 @@ impl Driver {
         self.shared.tell(event);
     }
 
-    /// Warns if discovery has found nobody, which a user would take for a cluster without nodes.
+    /// Warns if discovery has found no node. Without the warning, a user would assume that the
+    /// cluster has no nodes.
     pub(super) fn warn_of_silence(&self) {
         let heard = self.shared.traffic().datagrams();
         let strategies = self.discovering.views();
-        // The network brings our own heartbeats back to us.
+        // Do not count our own heartbeats, which the network delivers back to us.
         let has_found = heard.total() > heard.of(VerdictKind::OwnEcho)
             || strategies.iter().any(|strategy| !strategy.nodes.is_empty())
             || *self.shared.count().borrow() > 0;
@@ -94,7 +97,8 @@ impl Driver {
     }
 }
 
-/// Returns what lets the member `view` dial this node, if that was heard and cannot be reached.
+/// Returns a warning with advice on how to let the member `view` dial this node. Returns `None`
+/// unless we have heard that member and cannot reach it.
 fn way_in(own: &NodeName, view: &NodeView) -> Option<String> {
     let (node, (_, from), kind) = (&view.node, view.heard?, view.refusal.as_ref()?.1.kind);
     if !node.is_of_member() || !kind.nobody_there() {
@@ -109,7 +113,8 @@ fn way_in(own: &NodeName, view: &NodeView) -> Option<String> {
     let advice = match (node.is_long(), own.is_long()) {
         (true, false) => format!("it has a long name, so it cannot dial a short one: {rename}"),
         (false, true) => format!("it has a short name, so it cannot dial a long one: {rename}"),
-        // The remedy for that is on our side, in the resolver.
+        // Give no advice here. A host name that does not resolve must be fixed in the resolver of
+        // this host.
         _ if kind == RefusalKind::Unresolvable => return None,
         _ => format!(
             "it has not dialled this node: let it through a firewall to EPMD and to a port that \
@@ -122,12 +127,13 @@ fn way_in(own: &NodeName, view: &NodeView) -> Option<String> {
     ))
 }
 
-/// Writes `notice` to the log, unless very much happens.
+/// Writes `notice` to the log, unless too many lines were written recently.
 pub(super) fn write(notice: &Notice) {
     let Some(withheld) = LOGGED.pass() else {
         return;
     };
-    // The line has text from peers, and the subscriber of a program may print it as it is.
+    // Escape invisible characters. The line contains text from peers, and the program's `tracing`
+    // subscriber may print it unchanged.
     let line = notice.to_string();
     let line = escape_if(&line, is_hidden);
     match notice {

@@ -9,8 +9,8 @@ use crate::cluster::unresolved::{container_command, docker_network, hosts_comman
 use crate::cluster::{NodeView, RefusalKind};
 use crate::log;
 
-/// The time from the first such node to the warning. libcluster's nodes send a heartbeat at least
-/// every 5 s, so the warning can name the others, too.
+/// The delay between the first host name that does not resolve and the warning. libcluster's nodes
+/// send a heartbeat at least every 5 s, so the warning can name the other hosts too.
 const DELAY: Duration = Duration::from_secs(6);
 
 /// The state of the warning.
@@ -21,7 +21,8 @@ pub(super) struct Unresolved {
 }
 
 impl Unresolved {
-    /// Notes that a host name has not resolved.
+    /// Schedules the warning, because a host name has not resolved. Does nothing if the warning is
+    /// already scheduled or logged.
     pub(super) fn note(&mut self) {
         if !self.is_logged {
             self.due.get_or_insert_with(|| Instant::now() + DELAY);
@@ -30,7 +31,8 @@ impl Unresolved {
 }
 
 impl Driver {
-    /// Logs the warning, unless each of these nodes has connected to us meanwhile.
+    /// Logs the warning, unless all nodes whose host names did not resolve have connected to us
+    /// meanwhile.
     pub(super) fn warn_of_unresolved(&mut self) {
         self.unresolved.due = None;
         let nodes = self.membership.snapshot(self.now());

@@ -50,7 +50,7 @@ pub(super) struct Signs {
     pub(super) looked_up: bool,
     /// When a look-up last found the node.
     pub(super) found: Option<Duration>,
-    /// The pause between the look-ups that follow a heartbeat, if any do.
+    /// The interval of the look-ups that a heartbeat has started, if it has started any.
     pub(super) followed_every: Option<Duration>,
 }
 

@@ -16,8 +16,8 @@ impl Record {
         self.not_before.max(config.quiet_start)
     }
 
-    /// Returns until when nobody may dial the node: for a while after a loss, and after a refusal
-    /// that cost it a line in its log.
+    /// Returns until when the node must not be dialled, even on demand. That applies for a while
+    /// after a lost connection, and after a refusal that has added a line to the node's log.
     pub(in crate::cluster) fn guarded_until(&self) -> Duration {
         let refusal = self.refusal.as_ref();
         if refusal.is_some_and(|(_, refusal)| refusal.kind.wants_quiet()) {
@@ -27,8 +27,8 @@ impl Record {
         }
     }
 
-    /// Returns until when a node that was lost must not be dialled, even if somebody wants to
-    /// reach it now. It may be booting, and must have been there for its whole grace.
+    /// Returns until when a lost node must not be dialled, even on demand. It may be booting, so it
+    /// must first show signs of life for the whole grace period.
     pub(in crate::cluster) fn in_grace_until(
         &self,
         now: Duration,
@@ -62,8 +62,8 @@ impl Record {
         })
     }
 
-    /// Returns how a member has refused us, and how long it is until the next attempt. A stranger
-    /// does not count, because it may belong to another cluster.
+    /// Returns why this member has refused us, and the time until the next attempt. Returns `None`
+    /// for a stranger, because it may belong to another cluster.
     pub(in crate::cluster) fn refusing(&self, now: Duration) -> Option<(RefusalKind, Duration)> {
         let kind = self.refusal.as_ref()?.1.kind;
         let is_wanted = self.is_wanted_always() || self.state.signs().is_some();
@@ -80,8 +80,8 @@ impl Record {
         }
     }
 
-    /// Ends the long wait after a failure, because the node may be another one by now. That one
-    /// may be booting, so its grace begins anew.
+    /// Shortens the long wait after a failed attempt to about a second, because the node may have
+    /// been replaced since. The new node may be booting, so the grace period starts again.
     pub(super) fn end_long_wait(&mut self, now: Duration) {
         let soon = now.saturating_add(MOMENT).max(self.guarded_until);
         if self.quiet && self.not_before > soon && !self.is_connected() {
@@ -90,7 +90,7 @@ impl Record {
         }
     }
 
-    /// The attempt failed: draw the wait until the next.
+    /// Records that `attempt` has failed, and chooses the wait until the next one.
     pub(in crate::cluster) fn fail(
         &mut self,
         now: Duration,
@@ -104,8 +104,9 @@ impl Record {
         if quiet != self.quiet {
             self.pace_anew(quiet, config);
         }
-        // The user may correct the resolver at any time. The backoff stays as it is, so a node that
-        // has refused us before gets its next long wait if it refuses us again.
+        // If the host name of a stranger does not resolve, retry within `POLL`, because the user
+        // may correct the resolver at any time. Do not advance or reset the backoff here, so that a
+        // node that has refused us before gets its next long wait if it refuses us again.
         if kind == RefusalKind::Unresolvable && !self.is_trusted() {
             let wait = config.quiet_retry.first_delay(rng).min(POLL);
             self.not_before = self.not_before.max(now.saturating_add(wait));
@@ -113,13 +114,16 @@ impl Record {
             self.state = State::Unseen;
             return self.keep(now.saturating_add(config.expiry));
         }
-        // A node that is not there does not notice our attempts, so they need not become rare.
+        // If a trusted node is absent, keep the wait after a sign of life short. If it is
+        // configured, or is a listed member, keep every wait short. An absent node does not notice
+        // our attempts, so they need not become rare.
         let is_unnoticed = is_gone && !quiet && kind != RefusalKind::Closed;
         let is_awaited = self.named || (self.listed && self.trust != Trust::None);
         let growing = self.backoff.next_delay(rng);
         let wait_after_sign = match is_unnoticed {
             true => growing.min(config.retry.first_delay(rng)),
-            // A member may be corrected at any time, and nothing need show that.
+            // Do not let the wait grow for a trusted node that refuses us. Its settings may be
+            // corrected at any time, without any sign that we could notice.
             false if quiet && self.is_trusted() => config.quiet_retry.short_delay(rng),
             false => growing,
         };
@@ -128,17 +132,20 @@ impl Record {
             true => growing,
             false => wait_after_sign,
         };
-        // The node was down, so its short connections were no objection to us.
+        // Reset the backoff for short connections. The node was down, so those connections did not
+        // close because it objected to us.
         if is_unnoticed {
             self.flaps.reset();
         }
-        // An attempt may fail after a link came and went meanwhile: the guard stands.
+        // Never shorten `not_before`. A connection may have come up and closed during the attempt,
+        // and its guard time still applies.
         self.soonest = self.not_before.max(now.saturating_add(wait_after_sign));
         self.not_before = self.not_before.max(now.saturating_add(wait));
         if !is_gone {
             self.contact = Contact::Tried;
             self.state.give_up_turn();
-            // Otherwise one forged heartbeat would make us dial a node for as long as it runs.
+            // Stop the look-ups that a heartbeat has started. Otherwise one forged heartbeat would
+            // make us keep dialling a node for as long as it runs.
             if let State::Seen(signs) = &mut self.state {
                 signs.followed_every = None;
             }

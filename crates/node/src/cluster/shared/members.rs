@@ -56,7 +56,9 @@ pub(super) struct OfCluster {
 }
 
 impl OfCluster {
-    /// `hides_all` says that this node is hidden, which makes each of its connections hidden.
+    /// Updates the connected members from `event`, and sends any change to the readers. `hides_all`
+    /// says that this node is hidden. All its connections are then hidden, so hidden peers count
+    /// too.
     pub(super) fn note(&mut self, event: &Event, hides_all: bool) {
         let change = match event {
             Event::Up { node, hidden, .. }
