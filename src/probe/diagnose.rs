@@ -128,7 +128,8 @@ pub(super) fn diagnose(node: &str, seen: &Measurements) -> Inspection {
             has_failed: false,
         });
     }
-    if let seconds @ FROZEN_SECONDS.. = seen.slowest.as_secs() {
+    let seconds = seen.slowest.as_secs();
+    if seconds >= FROZEN_SECONDS {
         load.account.gaps.push(Gap {
             part: "a part of the interval".to_owned(),
             reason: format!("the node did not answer for {seconds} s"),

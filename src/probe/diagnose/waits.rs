@@ -321,7 +321,9 @@ fn queue(seen: &Measurements, load: &Load, last: &sample::Queue) -> Option<Judge
             // Require more waiters at a `global` lock whose queue does not grow. They may be
             // standby processes, which wait for their leader's lock on purpose.
             let is_standby = queue.lock.as_deref() == Some("global") && now.count <= earlier.count;
-            (is_held || is_slow).then_some(now.count >= if is_standby { LONG_QUEUE } else { 2 })
+            let min_waiters = if is_standby { LONG_QUEUE } else { 2 };
+            let has_enough_waiters = now.count >= min_waiters;
+            (is_held || is_slow).then_some(has_enough_waiters)
         }
     }?;
     let lacks_scheduler = match &last.server {

@@ -51,7 +51,11 @@ pub(super) fn new_form(is_long: bool) -> String {
 /// Returns the sentences of `new_form` if the remedy changes the name `old` from short to long or
 /// from long to short, and otherwise an empty string.
 pub(super) fn if_new_form(old: &NodeName, is_long: bool) -> String {
-    String::from_iter((old.is_long() != is_long).then(|| new_form(is_long)))
+    if old.is_long() == is_long {
+        String::new()
+    } else {
+        new_form(is_long)
+    }
 }
 
 /// A connection was refused because one name is long and the other short.

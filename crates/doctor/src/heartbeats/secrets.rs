@@ -109,7 +109,7 @@ impl Candidates {
     /// ignores the heartbeat's timestamp, so that a node with a wrong clock is still listed.
     fn read_authenticated(&self, packet: &[u8]) -> Reading {
         let secrets = self.labels.iter().map(|candidate| &candidate.secret);
-        let cookie = self.cookie.iter().zip([Key::Plain]);
+        let cookie = self.cookie.as_ref().map(|cookie| (cookie, Key::Plain));
         let mut keys = secrets.zip((0..).map(Key::Secret)).chain(cookie);
         match keys.find_map(|(secret, key)| Some((authenticated::decode(secret, packet)?.0, key))) {
             Some((Ok(node), key)) => Reading::Heartbeat(node, key),

@@ -12,6 +12,7 @@ use std::time::{Duration, SystemTime};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
+use self::format::Secrets;
 pub(crate) use self::format::{Decoded, Format};
 use super::{Mismatch, Presence, Rejection, Report, Reporter, Strategy, is_here};
 use crate::gossip::{Gossip, GossipSocket, Heard, Schedule, Source, Verdict};
@@ -50,8 +51,8 @@ pub(crate) struct Traffic {
     heard: Mutex<Heard>,
     /// Heartbeats that went out, and that did not.
     sent: [AtomicU64; 2],
-    /// The secrets, our own first. `None` means that those of the settings still apply.
-    secrets: watch::Sender<Option<[Option<GossipSecret>; 2]>>,
+    /// The secrets. `None` means that those of the settings still apply.
+    secrets: watch::Sender<Option<Secrets>>,
 }
 
 impl Default for Traffic {
@@ -86,8 +87,8 @@ impl Traffic {
     }
 
     /// Changes the secrets, that of our own heartbeats first.
-    pub(crate) fn set_secrets(&self, secrets: [Option<GossipSecret>; 2]) {
-        self.secrets.send_replace(Some(secrets));
+    pub(crate) fn set_secrets(&self, [current, old]: [Option<GossipSecret>; 2]) {
+        self.secrets.send_replace(Some(Secrets { current, old }));
     }
 }
 
@@ -121,10 +122,11 @@ impl Strategy for Heartbeats {
     async fn run(self, reporter: Reporter) {
         let own = reporter.own_name();
         let mut presence = reporter.presence();
+        let [cookie, secret] = self.origins;
         let mut exchange = Exchange {
             format: Format::new(own, &self.settings, self.is_authenticated),
             runtime: self.runtime,
-            origins: self.origins,
+            origins: Origins { cookie, secret },
             schedule: Schedule::new(Instant::now().into_std()),
             rejected: Tally::new(),
             presence: presence.borrow_and_update().clone(),
@@ -137,12 +139,18 @@ impl Strategy for Heartbeats {
     }
 }
 
+/// Where the cookie and the gossip secret came from, for the message about a key that differs.
+struct Origins {
+    cookie: String,
+    secret: String,
+}
+
 /// The heartbeats of a running node, in both directions.
 struct Exchange {
     socket: GossipSocket,
     format: Format,
     runtime: Runtime,
-    origins: [String; 2],
+    origins: Origins,
     schedule: Schedule,
     traffic: Arc<Traffic>,
     rejected: Tally<Rejection>,
@@ -297,9 +305,12 @@ impl Exchange {
         if !self.format.is_authenticated || !matches!(verdict, Verdict::Undecryptable { .. }) {
             return verdict.to_string();
         }
-        let ours = match (&self.format.secrets[0], &self.origins) {
-            (None, [origin, _]) => format!("cookie ({origin})"),
-            (Some(_), [_, origin]) => format!("secret ({origin}), and --no-secret uses the cookie"),
+        let ours = match self.format.secrets.current {
+            None => format!("cookie ({})", self.origins.cookie),
+            Some(_) => format!(
+                "secret ({}), and --no-secret uses the cookie",
+                self.origins.secret
+            ),
         };
         format!("its AuthenticatedGossip has another key: ours comes from the {ours}")
     }

@@ -123,7 +123,10 @@ pub(super) struct Route<'a> {
 
 impl Route<'_> {
     pub(super) async fn call(&self, request: Request) -> Result<Term, StoreError> {
-        let request = self.relay.iter().fold(request, Request::via);
+        let request = match &self.relay {
+            Some(relay) => request.via(relay),
+            None => request,
+        };
         // Without the box, the futures of callers nest deeper than the compiler allows.
         let answer = Box::pin(erpc::call(self.runtime, request.timeout(self.limit))).await;
         answer.map_err(|error| StoreError::failed(&self.node, error))

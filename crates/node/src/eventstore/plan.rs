@@ -120,7 +120,9 @@ impl<'a> Plan<'a> {
         let first = Some(length - stored as u64);
         // Forget a sent request if the events move to a later version. That request named the old
         // version, which another event has taken, so it can no longer write anything.
-        self.is_sent &= self.first == first;
+        if self.first != first {
+            self.is_sent = false;
+        }
         self.first = first;
         Step::Send {
             at: length,

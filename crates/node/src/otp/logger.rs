@@ -151,7 +151,11 @@ fn parts(message: &Term) -> Option<(Level, &[Term], &Map)> {
         return None;
     };
     let is_event = head.as_atom() == Some("log") && matches!(said.len(), 1 | 2);
-    Some((Level::from_name(level.as_atom()?)?, said, meta)).filter(|_| is_event)
+    if !is_event {
+        return None;
+    }
+    let level = Level::from_name(level.as_atom()?)?;
+    Some((level, said, meta))
 }
 
 /// The log event in `message`, if it is one that is to be shown. Its own node formats it.

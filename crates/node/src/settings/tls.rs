@@ -32,7 +32,9 @@ impl Own {
     /// Returns whether we may use the TLS options of the running node `beam`. We may not if it
     /// belongs to an untrusted user while our own settings say how to verify certificates.
     fn may_follow(&self, beam: &BeamFlags) -> bool {
-        !beam.is_foreign || !self.verifies() && self.verify.is_none()
+        let is_trusted_user = !beam.is_foreign;
+        let has_own_policy = self.verifies() || self.verify.is_some();
+        is_trusted_user || !has_own_policy
     }
 
     /// Restricts the options `found` at a running node, so that only pinned certificates are

@@ -271,9 +271,11 @@ impl<'a> Views<'a> {
         let starting = self.0.iter().filter(|(node, view)| {
             // A new node that is the only one with the store counts as starting, too, because it
             // may not have met the other nodes yet.
-            sides.len() == 1 && view.may_join && view.is_starting != Some(false)
-                || view.is_new() && is_pending(node, view)
-                || sides.iter().any(|side| self.is_copying(node, side))
+            let may_still_join =
+                sides.len() == 1 && view.may_join && view.is_starting != Some(false);
+            let is_new_and_pending = || view.is_new() && is_pending(node, view);
+            let is_copying = || sides.iter().any(|side| self.is_copying(node, side));
+            may_still_join || is_new_and_pending() || is_copying()
         });
         starting.map(|(node, _)| node.clone()).collect()
     }

@@ -21,12 +21,19 @@ pub(crate) enum Decoded {
     Ignored,
 }
 
+/// The secrets with which a node sends and accepts heartbeats.
+#[derive(Debug, Clone)]
+pub(super) struct Secrets {
+    pub(super) current: Option<GossipSecret>,
+    /// The previous secret, while the cluster changes its secret.
+    pub(super) old: Option<GossipSecret>,
+}
+
 /// The format of a node's heartbeats, with its secrets.
 pub(crate) struct Format {
     own: NodeName,
     codec: Codec,
-    /// The current secret, and the previous one while the cluster changes its secret.
-    pub(super) secrets: [Option<GossipSecret>; 2],
+    pub(super) secrets: Secrets,
     pub(super) is_authenticated: bool,
     accepted: Accepted,
 }
@@ -36,15 +43,18 @@ impl Format {
         Format {
             own: own.clone(),
             codec: codec(own, settings.secrets()),
-            secrets: [settings.secret.clone(), settings.old_secret.clone()],
+            secrets: Secrets {
+                current: settings.secret.clone(),
+                old: settings.old_secret.clone(),
+            },
             is_authenticated,
             accepted: Accepted::default(),
         }
     }
 
     /// Changes the secrets. Returns `false` instead if the format refuses them.
-    pub(super) fn set_secrets(&mut self, secrets: &[Option<GossipSecret>; 2]) -> bool {
-        let given = || secrets.iter().flatten();
+    pub(super) fn set_secrets(&mut self, secrets: &Secrets) -> bool {
+        let given = || secrets.current.iter().chain(&secrets.old);
         if self.is_authenticated && given().any(|secret| secret.expose().is_empty()) {
             return false;
         }
@@ -119,8 +129,8 @@ impl Format {
     }
 
     fn keys(&self, cookie: &Cookie) -> impl Iterator<Item = GossipSecret> + use<> {
-        let [secret, old] = &self.secrets;
-        std::iter::once(secret_or_cookie(secret.as_ref(), cookie)).chain(old.clone())
+        let Secrets { current, old } = &self.secrets;
+        std::iter::once(secret_or_cookie(current.as_ref(), cookie)).chain(old.clone())
     }
 }
 

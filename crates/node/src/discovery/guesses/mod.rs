@@ -120,7 +120,9 @@ impl Guesses {
             if host.silent >= ROUNDS {
                 host.nodes.clear();
             }
-            if let (0, Some(basename)) = (host.asked, &self.basename) {
+            if host.asked == 0
+                && let Some(basename) = &self.basename
+            {
                 host.nodes = Vec::from_iter(Guess::new(basename, name));
             }
         }

@@ -127,14 +127,17 @@ pub(in crate::otp) async fn run(
         Ok(Err(error)) if begin.elapsed() < limit => return Err(error),
         _ => return Err(RpcError::Timeout(limit)),
     };
-    match parts(answer).map_err(parts) {
-        Ok([_ok, value]) => Ok(value),
-        Err(Ok([class, reason, stack])) => Err(match class.as_atom() {
+    let failure = match parts(answer) {
+        Ok([_ok, value]) => return Ok(value),
+        Err(failure) => failure,
+    };
+    match parts(failure) {
+        Ok([class, reason, stack]) => Err(match class.as_atom() {
             Some("throw") => RpcError::Throw(reason),
             Some("exit") => RpcError::Exit(reason),
             _ => RpcError::Error { reason, stack },
         }),
-        Err(Err(answer)) => Err(RpcError::Signal(answer)),
+        Err(reason) => Err(RpcError::Signal(reason)),
     }
 }
 

@@ -215,7 +215,10 @@ impl State {
                 };
             }
             let count = record.len().min(buffer.remaining());
-            self.received += u64::from(count == record.len());
+            let is_record_finished = count == record.len();
+            if is_record_finished {
+                self.received += 1;
+            }
             buffer.put_slice(&record[..count]);
             reader.consume(count);
             found = Plain::Some;

@@ -86,8 +86,14 @@ fn only_the_chosen_format_is_sent() {
 #[test]
 fn the_cookie_stays_before_an_old_secret_and_an_empty_secret_is_refused() {
     let mut format = format(&Gossip::default().secret("first".into()), true);
-    assert!(format.set_secrets(&[None, Some("old".into())]));
-    assert!(!format.set_secrets(&[Some("".into()), None]));
+    assert!(format.set_secrets(&Secrets {
+        current: None,
+        old: Some("old".into())
+    }));
+    assert!(!format.set_secrets(&Secrets {
+        current: Some("".into()),
+        old: None
+    }));
     let packets = encode(&mut format, Some("us@host"));
     assert_ne!(packets[0][5..17], packets[1][5..17], "a nonce was reused");
     for (secret, packet) in ["cookie", "old"].into_iter().zip(packets) {
