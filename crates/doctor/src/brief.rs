@@ -3,6 +3,7 @@
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
 use crate::findings::share_condition;
+use crate::phrases::RESTART_NO_NODE;
 use crate::severity::Severity;
 use crate::survey::{Matrix, Stage};
 
@@ -77,10 +78,10 @@ fn causes(cause: &Finding, effect: &Finding, matrix: &Matrix) -> bool {
         Code::TicktimeDiffers,
     ];
     let are_faults = cause.severity == Severity::Fault && effect.severity == Severity::Fault;
-    // Keep `effect` as a separate finding if its remedy says "restart no node". A consequence is
+    // Keep `effect` as a separate finding if its remedy warns against a restart. A consequence is
     // shown without its remedy, so that warning would be lost.
     are_faults
-        && !effect.remedy.contains("restart no node")
+        && !effect.remedy.contains(RESTART_NO_NODE)
         && match effect.code {
             // Treat missing connections as a consequence only if all the separated nodes have
             // answered. A part that does not answer has a remedy of its own, and may have another

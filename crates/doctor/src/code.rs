@@ -2,6 +2,9 @@
 
 use std::fmt;
 
+use super::phrases::{
+    by_hand, final_node, nothing, otherwise, release_node, wait_command, where_n_is,
+};
 use super::severity::Severity;
 
 /// A group of the doctor's checks. Every finding belongs to one section.
@@ -74,7 +77,7 @@ macro_rules! codes {
     ($($code:ident = $name:literal, $section:ident, $severity:ident {
         title: $title:literal,
         means: $means:literal,
-        remedy: $remedy:literal,
+        remedy: $remedy:expr,
         more: $more:literal $(,)?
     })*) => {
         /// The kinds of problems that the doctor can find. A cause sorts before its possible
@@ -153,15 +156,22 @@ codes! {
     StrategyWrongNames = "strategy-wrong-names", Whole, Fault {
         title: "A strategy dials names that the nodes do not have",
         means: "a node answers only to its exact name, so these attempts fail",
-        remedy: "start each node under the name that is dialled (RELEASE_DISTRIBUTION, \
-            RELEASE_NODE), or correct the strategy. Stored data can depend on the old name",
+        remedy: concat!(
+            "start each node under the name that is dialled (RELEASE_DISTRIBUTION, ",
+            release_node!(),
+            "), or correct the strategy. Stored data can depend on the old name",
+        ),
         more: "Strategies for DNS dial `basename@address`, but a release has a short name by \
             default. An IPv6 address also needs `-proto_dist inet6_tcp`.",
     }
     SameNameTwice = "same-name-twice", Discovery, Fault {
         title: "Two nodes have the same name",
         means: "two machines gossip one node name, and each peer reaches only one of them",
-        remedy: "give each node its own name (RELEASE_NODE, --sname, the container's hostname)",
+        remedy: concat!(
+            "give each node its own name (",
+            release_node!(),
+            ", --sname, the container's hostname)",
+        ),
         more: "EPMD detects duplicates only on one host. Containers often share a `hostname:` or \
             `RELEASE_NODE`.",
     }
@@ -383,8 +393,11 @@ codes! {
     NodeUnexamined = "node-unexamined", Nodes, Fault {
         title: "A node did not answer some questions",
         means: "the doctor cannot say that the node is healthy",
-        remedy: "run the doctor again. If the finding stays, `beamlink inspect NODE` shows what \
-            keeps the node busy",
+        remedy: concat!(
+            "run the doctor again. If the finding stays, `beamlink inspect",
+            final_node!(),
+            " shows what keeps the node busy",
+        ),
         more: "The finding names what is unknown. No other finding is derived from the missing \
             answers. A node encrypts each cookie or secret that it tells the doctor, and needs \
             OTP's `crypto` and 2,000 free atoms to load that. It never sends one in the clear.",
@@ -418,8 +431,11 @@ codes! {
         title: "A node in DNS has another basename",
         means: "nodes that poll DNS dial one basename, usually their own, so they never find this \
             node",
-        remedy: "give all nodes the same name before the @ (RELEASE_NODE), or set the strategy's \
-            basename",
+        remedy: concat!(
+            "give all nodes the same name before the @ (",
+            release_node!(),
+            "), or set the strategy's basename",
+        ),
         more: "dns_cluster takes `{basename, name}`, libcluster `node_basename` or \
             `application_name`. On Fly.io, a name with the image number changes at each \
             deployment, so old and new nodes form two clusters.",
@@ -427,9 +443,11 @@ codes! {
     DnsHostForm = "dns-host-differs", Discovery, Fault {
         title: "A node is not named by its address",
         means: "nodes that poll DNS dial name@address, and give up if the node has another name",
-        remedy: "start it as NAME@ADDRESS, in rel/env.sh.eex: export RELEASE_DISTRIBUTION=name \
-            RELEASE_NODE=NAME@ADDRESS. All nodes need long names. Stored data can depend on the \
-            old name",
+        remedy: concat!(
+            "start it as NAME@ADDRESS, in rel/env.sh.eex: export RELEASE_DISTRIBUTION=name ",
+            release_node!(),
+            "=NAME@ADDRESS. All nodes need long names. Stored data can depend on the old name",
+        ),
         more: "`app@10.0.0.7` and `app@web-1` are different nodes. SRV records and `:hostname` \
             mode find nodes with host names.",
     }
@@ -514,7 +532,11 @@ codes! {
     OwnNameElsewhere = "own-name-elsewhere", Host, Fault {
         title: "This node's name resolves to another host",
         means: "the host in the configured name does not resolve, or resolves to another machine",
-        remedy: "correct /etc/hosts, DNS, or the name (RELEASE_NODE, BEAMLINK_NAME)",
+        remedy: concat!(
+            "correct /etc/hosts, DNS, or the name (",
+            release_node!(),
+            ", BEAMLINK_NAME)",
+        ),
         more: "Nodes on the same host dial that name, too.",
     }
     EpmdAlien = "epmd-alien", Host, Fault {
@@ -571,8 +593,11 @@ codes! {
     KubernetesOtherName = "kubernetes-other-name", Discovery, Fault {
         title: "A pod lacks the expected node",
         means: "other nodes keep dialling a name that does not exist there",
-        remedy: "correct the strategy's basename or mode, or the node's name (RELEASE_NODE). All \
-            nodes need RELEASE_DISTRIBUTION=name. Stored data can depend on the old name",
+        remedy: concat!(
+            "correct the strategy's basename or mode, or the node's name (",
+            release_node!(),
+            "). All nodes need RELEASE_DISTRIBUTION=name. Stored data can depend on the old name",
+        ),
         more: "All nodes need the same basename, and a host that fits the mode: `ip`, `dns` or \
             `hostname`. A guest in the application's service makes all nodes log \"unable to \
             connect\".",
@@ -580,15 +605,21 @@ codes! {
     NotAlive = "not-distributed", Discovery, Fault {
         title: "A node gossips without a name",
         means: "it announces nonode@nohost, to which nobody can connect",
-        remedy: "start it with a name (RELEASE_NODE and RELEASE_DISTRIBUTION, --sname, --name)",
+        remedy: concat!(
+            "start it with a name (",
+            release_node!(),
+            " and RELEASE_DISTRIBUTION, --sname, --name)",
+        ),
         more: "libcluster starts even if the node is not distributed.",
     }
     GossipStrategyDiffers = "gossip-strategy-differs", Discovery, Fault {
         title: "Nodes mix Gossip and AuthenticatedGossip",
         means: "the two strategies silently ignore each other's heartbeats",
-        remedy: "give all nodes the same topology with Cluster.Strategy.AuthenticatedGossip \
-            (libcluster 3.6.1) for their next start. Until then, connect it by hand \
-            (Node.connect/1)",
+        remedy: concat!(
+            "give all nodes the same topology with Cluster.Strategy.AuthenticatedGossip \
+             (libcluster 3.6.1) for their next start",
+            by_hand!(),
+        ),
         more: "ExESDB's gateway always uses Gossip, so its peers need that. This is a hint while \
             the nodes are connected.",
     }
@@ -602,30 +633,42 @@ codes! {
     PlainHeartbeats = "plain-heartbeats", Discovery, Fault {
         title: "A node gossips without a secret",
         means: "it and the others, which have a secret, silently ignore each other's heartbeats",
-        remedy: "give it the other nodes' secret (EX_ESDB_CLUSTER_SECRET, `secret:` in its \
-            topology) for its next start. Until then, connect it by hand (Node.connect/1)",
+        remedy: concat!(
+            "give it the other nodes' secret (EX_ESDB_CLUSTER_SECRET, `secret:` in its topology) \
+             for its next start",
+            by_hand!(),
+        ),
         more: "Usually the variable is empty or missing in one service of a compose file.",
     }
     SecretDiffers = "secret-differs", Discovery, Fault {
         title: "A node's gossip secret differs",
         means: "it and the others silently ignore each other's heartbeats",
-        remedy: "give it the other nodes' secret (EX_ESDB_CLUSTER_SECRET, `secret:` in its \
-            topology) for its next start. Until then, connect it by hand (Node.connect/1)",
+        remedy: concat!(
+            "give it the other nodes' secret (EX_ESDB_CLUSTER_SECRET, `secret:` in its topology) \
+             for its next start",
+            by_hand!(),
+        ),
         more: "The doctor compares fingerprints (four bytes of the SHA-256), never secrets.",
     }
     AddressDiffers = "gossip-address-differs", Discovery, Fault {
         title: "A node's gossip address differs",
         means: "the others do not listen there",
-        remedy: "give it the other nodes' multicast_addr (EX_ESDB_GOSSIP_MULTICAST_ADDR) and \
-            broadcast_only for its next start. Until then, connect it by hand (Node.connect/1)",
+        remedy: concat!(
+            "give it the other nodes' multicast_addr (EX_ESDB_GOSSIP_MULTICAST_ADDR) and \
+             broadcast_only for its next start",
+            by_hand!(),
+        ),
         more: "The defaults differ: 233.252.1.32 since libcluster 3.3, 230.1.1.251 before, \
             239.255.0.1 in ExESDB.",
     }
     PortDiffers = "gossip-port-differs", Discovery, Fault {
         title: "A node's gossip port differs",
         means: "the others do not listen there",
-        remedy: "give it the other nodes' port (EX_ESDB_CLUSTER_PORT, GOSSIP_PORT; 45892 by \
-            default) for its next start. Until then, connect it by hand (Node.connect/1)",
+        remedy: concat!(
+            "give it the other nodes' port (EX_ESDB_CLUSTER_PORT, GOSSIP_PORT; 45892 by default) \
+             for its next start",
+            by_hand!(),
+        ),
         more: "libcluster sends to the port on which it listens.",
     }
     ReckonSecretInClear = "reckon-secret-in-clear", Discovery, Fault {
@@ -736,8 +779,12 @@ codes! {
     ConnectionLost = "connection-lost", Whole, Fault {
         title: "Nodes lose their connections",
         means: "calls between these nodes failed, and their links and monitors fired",
-        remedy: "nothing, if a node was stopped on purpose. Otherwise read the nodes' logs, and \
-            run `beamlink doctor --watch` to see whether it repeats",
+        remedy: concat!(
+            nothing!(),
+            ", if a node was stopped on purpose. ",
+            otherwise!(),
+            " read the nodes' logs, and run `beamlink doctor --watch` to see whether it repeats",
+        ),
         more: "`disconnect` means that the node itself ended the connection: `global` does so in \
             an overlapping partition, and libcluster if a node leaves the list. \
             `net_tick_timeout` means that the peer was silent, and `connection_closed` that the \
@@ -811,10 +858,14 @@ codes! {
         title: "No majority of a store's members can be reached",
         means: "appends through these nodes wait. Members that do not answer may be down, or may \
             run behind a partition",
-        remedy: "stop no node, but bring the members back: start those that are down, 3 s apart, \
-            repair the way to those that run, and run the doctor's command where the store has \
-            stopped. Then wait until `beamlink validate NODE --replicas N --wait 120` succeeds, \
-            where N is the number of nodes with the store",
+        remedy: concat!(
+            "stop no node, but bring the members back: start those that are down, 3 s apart, \
+             repair the way to those that run, and run the doctor's command where the store has \
+             stopped. Then wait until `",
+            wait_command!(),
+            "` succeeds",
+            where_n_is!(),
+        ),
         more: "A node that stops deletes its replica. An append that timed out may be stored once \
             the majority is back. Do not pause longer between the starts: see docs/EXESDB.md, \
             section 6.",
@@ -822,9 +873,13 @@ codes! {
     MemberDown = "member-down", ExEsdb, Fault {
         title: "A store member does not answer",
         means: "the store can lose fewer members before writes stop",
-        remedy: "start the node if it is down, and stop no node until `beamlink validate NODE \
-            --replicas N --wait 120` succeeds, where N is the number of nodes with the store. \
-            Only if it is gone for good, remove it with the command that the doctor prints",
+        remedy: concat!(
+            "start the node if it is down, and stop no node until `",
+            wait_command!(),
+            "` succeeds",
+            where_n_is!(),
+            ". Only if it is gone for good, remove it with the command that the doctor prints",
+        ),
         more: "A node counts as a member until it is removed, and may still be named as the \
             leader.",
     }
@@ -865,16 +920,23 @@ codes! {
     StoreUnexamined = "store-unexamined", ExEsdb, Fault {
         title: "A node did not answer a question about its store",
         means: "the doctor cannot say that the store is healthy",
-        remedy: "run the doctor again. If the finding stays, `beamlink inspect NODE` shows what \
-            keeps the node busy",
+        remedy: concat!(
+            "run the doctor again. If the finding stays, `beamlink inspect",
+            final_node!(),
+            " shows what keeps the node busy",
+        ),
         more: "The doctor waits 2 to 4 s for each answer, and the page 1 to 4 s.",
     }
     StoreStarting = "store-starting", ExEsdb, Hint {
         title: "A node is still joining its store",
         means: "the store is one replica short, or soon will be, and stopping a node now loses \
             another",
-        remedy: "stop no other node until `beamlink validate NODE --replicas N --wait 120` \
-            succeeds, where N is the number of nodes with the store",
+        remedy: concat!(
+            "stop no other node until `",
+            wait_command!(),
+            "` succeeds",
+            where_n_is!(),
+        ),
         more: "ExESDB joins after EX_ESDB_TIMEOUT (10 s), even if it kept its replica through a \
             crash, and then copies the store, which takes longer the larger it is. A node that has \
             not joined the others after 30 s, or has events of its own, is a fault. A copy has no \
@@ -946,7 +1008,10 @@ codes! {
     TooManyNodes = "too-many-nodes", Nodes, Fault {
         title: "The cluster has more nodes than the doctor visits",
         means: "the doctor cannot say that the other nodes are healthy",
-        remedy: "examine the others with `beamlink inspect NODE`",
+        remedy: concat!(
+            "examine the others with `beamlink inspect",
+            final_node!(),
+        ),
         more: "The doctor visits at most 256 nodes.",
     }
     SortsFirst = "guest-sorts-first", Whole, Fault {
@@ -984,8 +1049,12 @@ codes! {
     OtherCluster = "other-cluster", Discovery, Hint {
         title: "Another cluster or application is nearby",
         means: "these nodes are taken for strangers, and were not compared with the members",
-        remedy: "nothing, unless they belong to this cluster: then `beamlink doctor NODE NODE`, \
-            with a member and one of them, reports what it lacks",
+        remedy: concat!(
+            nothing!(),
+            ", unless they belong to this cluster: then `beamlink doctor NODE",
+            final_node!(),
+            ", with a member and one of them, reports what it lacks",
+        ),
         more: "A stranger is in no member's list or configuration, and has never been seen \
             connected. It has another cookie and another gossip secret, or it has another basename \
             and either another cookie or no strategy. Different gossip ports (`port:`, \

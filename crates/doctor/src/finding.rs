@@ -8,6 +8,7 @@ use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 
 use super::code::Code;
+use super::phrases::FINAL_NODE;
 use super::severity::Severity;
 use crate::NodeName;
 
@@ -92,7 +93,7 @@ impl Finding {
         // that the finding is about.
         let remedy = match subject.nodes().first() {
             Some(node) => {
-                (code.remedy()).replace(" NODE`", &format!(" {}`", quoted(node.as_str())))
+                (code.remedy()).replace(FINAL_NODE, &format!(" {}`", quoted(node.as_str())))
             }
             None => code.remedy().to_owned(),
         };

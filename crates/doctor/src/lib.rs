@@ -16,6 +16,7 @@ mod findings;
 mod heartbeats;
 pub mod host;
 mod interfaces;
+mod phrases;
 mod round;
 mod settings;
 mod severity;

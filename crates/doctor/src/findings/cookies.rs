@@ -3,6 +3,7 @@
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
+use crate::phrases::NOTHING;
 use crate::survey::{Belonging, CookieSource, Difference, Examined, Survey, judge};
 
 pub(super) fn findings(all: &[Examined]) -> Vec<Finding> {
@@ -141,10 +142,10 @@ pub(super) fn refused_visit(node: &NodeName, place: &str, survey: &Survey) -> Fi
             );
         }
         return finding
-            .remedy(
-                "nothing, if Node.set_cookie/2 was called on purpose. To examine it, run the \
-                doctor with its cookie",
-            )
+            .remedy(format!(
+                "{NOTHING}, if Node.set_cookie/2 was called on purpose. To examine it, run the \
+                 doctor with its cookie"
+            ))
             .hint();
     }
     finding

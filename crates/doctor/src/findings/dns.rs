@@ -8,6 +8,7 @@ use super::strategies::HEADLESS;
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
+use crate::phrases::{RELEASE_NODE, erl_aflags};
 use crate::survey::{DnsAnswers, DnsHost};
 
 pub(crate) fn findings(answers: &DnsAnswers) -> Vec<Finding> {
@@ -114,7 +115,7 @@ fn other_host(host: &DnsHost, name: &str, answers: &DnsAnswers) -> Option<Findin
     );
     let address = host.address;
     let flags = if address.is_ipv6() {
-        " ERL_AFLAGS='-proto_dist inet6_tcp'"
+        concat!(" ", erl_aflags!(), "='-proto_dist inet6_tcp'")
     } else {
         ""
     };
@@ -122,7 +123,7 @@ fn other_host(host: &DnsHost, name: &str, answers: &DnsAnswers) -> Option<Findin
     let finding = Finding::new(Code::DnsHostForm, Subject::address(address), seen);
     Some(finding.remedy(format!(
         "start it with that name, in rel/env.sh.eex: export RELEASE_DISTRIBUTION=name \
-         RELEASE_NODE={name}@{address}{flags}{form}"
+         {RELEASE_NODE}={name}@{address}{flags}{form}"
     )))
 }
 

@@ -29,7 +29,7 @@ const COMPARING: &[Code] = &[
 ];
 
 /// The text between the warning "if this is another cluster …" and the original remedy.
-const OTHERWISE: &str = ". If not: ";
+const IF_NOT: &str = ". If not: ";
 
 /// Prefixes a remedy with "if this is another cluster …, keep the two apart" if following it would
 /// connect nodes, and one of them may belong to another cluster.
@@ -101,7 +101,7 @@ pub(super) fn add_separation(survey: &Survey, found: &mut [Finding]) {
         };
         finding.remedy = format!(
             "if this is another cluster or application, such as staging, keep the two apart with \
-             {separation}{OTHERWISE}{}",
+             {separation}{IF_NOT}{}",
             finding.remedy
         );
     }
@@ -110,10 +110,10 @@ pub(super) fn add_separation(survey: &Survey, found: &mut [Finding]) {
 /// Copies the warning "if this is another cluster …" from the remedy of `effect` to that of
 /// `cause`, unless `cause` has such a warning already.
 pub(crate) fn share_condition(effect: &Finding, cause: &mut Finding) {
-    if let Some((condition, _)) = effect.remedy.split_once(OTHERWISE)
-        && !cause.remedy.contains(OTHERWISE)
+    if let Some((condition, _)) = effect.remedy.split_once(IF_NOT)
+        && !cause.remedy.contains(IF_NOT)
     {
-        cause.remedy = format!("{condition}{OTHERWISE}{}", cause.remedy);
+        cause.remedy = format!("{condition}{IF_NOT}{}", cause.remedy);
         let doubts = effect.evidence.iter().filter(|(name, _)| name == "doubt");
         cause.evidence.extend(doubts.cloned());
     }

@@ -6,16 +6,13 @@ use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
 use crate::heartbeats::{Key, Reason, Table};
+use crate::phrases::BY_HAND;
 use crate::survey::{Environment, Examined, Facts, Origin, Strategy, Survey, untied};
 
 /// The ways to give this command a gossip secret. The text names the variables for both kinds of
 /// cluster, because heartbeats that cannot be decrypted do not show whether ExESDB sent them.
 const SECRET_SETTINGS: &str =
     "--secret-file, EX_ESDB_CLUSTER_SECRET for ExESDB, BEAMLINK_SECRET for other clusters";
-
-/// The last sentence of several remedies for gossip settings. `findings` removes it if the node is
-/// already connected.
-const BY_HAND: &str = ". Until then, connect it by hand (Node.connect/1)";
 
 pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     let mut found = other_secrets(survey);

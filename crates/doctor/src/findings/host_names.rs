@@ -8,6 +8,7 @@ use crate::cluster::unresolved::{container_command, hosts_command};
 use crate::code::Code;
 use crate::dist::HandshakeError;
 use crate::finding::{Finding, Subject};
+use crate::phrases::RELEASE_NODE;
 use crate::survey::host;
 use crate::survey::{Examined, Obstacle, Probe, ProbeOutcome, Survey};
 
@@ -193,7 +194,7 @@ pub(super) fn number_for_host(node: &NodeName) -> Option<Finding> {
     ));
     Some(finding.remedy(format!(
         "start it with a long name that contains the whole address: --name {name}@ADDRESS \
-         (RELEASE_NODE={name}@ADDRESS){}",
+         ({RELEASE_NODE}={name}@ADDRESS){}",
         new_form(true)
     )))
 }
@@ -292,7 +293,7 @@ pub(super) fn leads_elsewhere(node: &Examined, outcome: &ProbeOutcome) -> Option
         .find(|own| !own.is_loopback() && own.is_ipv4() == ip.is_ipv4());
     let own = own.map_or("ADDRESS".to_owned(), ToString::to_string);
     let rename = format!(
-        "name it by an address of its own host (RELEASE_NODE={}@{own}), also in each list \
+        "name it by an address of its own host ({RELEASE_NODE}={}@{own}), also in each list \
          of nodes",
         quoted(node.node.name())
     );

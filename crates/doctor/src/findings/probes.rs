@@ -10,6 +10,7 @@ use super::{host_names, reach};
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
+use crate::phrases::NOTHING;
 use crate::survey::{Examined, Facts, Matrix, Probe, ProbeOutcome, Survey, Wants};
 
 /// Returns one finding for each kind of failure. `known` are the other findings.
@@ -83,7 +84,7 @@ fn of_own_name(probe: &Probe, all: &[Examined]) -> Option<Finding> {
             true => finding,
             false => finding
                 .means("nodes on its own host cannot dial it, but others may")
-                .remedy("nothing, unless another node runs on its host")
+                .remedy(format!("{NOTHING}, unless another node runs on its host"))
                 .hint(),
         },
     )

@@ -15,6 +15,7 @@ use crate::dist::HandshakeError;
 use crate::epmd::{AskError, LookupError};
 use crate::finding::{Finding, Subject};
 use crate::node::ViaError;
+use crate::phrases::{RELEASE_NODE, START_THAT_NODE_AS, erl_aflags};
 use crate::survey::{Examined, Obstacle, ProbeOutcome, Refused, Stage, Survey};
 use crate::tls::TlsError;
 
@@ -106,7 +107,7 @@ fn of_visit(node: &Examined, survey: &Survey) -> Option<Finding> {
                 finding.seen += &format!(", but {}", names.join(", "));
                 finding.remedy = format!(
                     "start the node if it is down. If it runs under another name, start it as \
-                     {name} (RELEASE_NODE), or correct the name where it is configured"
+                     {name} ({RELEASE_NODE}), or correct the name where it is configured"
                 );
                 // If long names are involved, warn that renaming the node may change its name from
                 // short to long, or back. Its present form is unknown, but a release has a short
@@ -152,7 +153,7 @@ fn of_visit(node: &Examined, survey: &Survey) -> Option<Finding> {
                     "a node answers only to its own name, with the host spelled exactly the same",
                 )
                 .remedy(format!(
-                    "if you mean {got}, use the name {got}, or start that node as {name}. {}{}",
+                    "if you mean {got}, use the name {got}, or {START_THAT_NODE_AS} {name}. {}{}",
                     host_names::otherwise_dns(),
                     names::if_new_form(&node.real_name().unwrap_or(name.clone()), name.is_long())
                 ))
@@ -201,9 +202,12 @@ fn of_visit(node: &Examined, survey: &Survey) -> Option<Finding> {
 
 /// The remedy for a node that refuses connections over IPv6, although its EPMD, which listens on
 /// IPv4 and IPv6, has returned its port.
-const LISTEN_ON_IPV6: &str = "start it with -proto_dist inet6_tcp (ERL_AFLAGS; inet6_tls for TLS), \
-    because a node listens only on IPv4 by default. If it has that, check where it listens \
-    (ss -ltnp), and the firewall";
+const LISTEN_ON_IPV6: &str = concat!(
+    "start it with -proto_dist inet6_tcp (",
+    erl_aflags!(),
+    "; inet6_tls for TLS), because a node listens only on IPv4 by default. If it has that, check \
+     where it listens (ss -ltnp), and the firewall",
+);
 
 /// Whose port another node has tried.
 #[derive(Clone, Copy)]

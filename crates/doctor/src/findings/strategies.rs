@@ -16,6 +16,7 @@ use super::names::if_new_form;
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
+use crate::phrases::{NOTHING, OTHERWISE, RELEASE_NODE, START_THAT_NODE_AS, erl_aflags};
 use crate::severity::Severity;
 use crate::survey::{Belonging, Examined, ProbeOutcome, Stage, Survey, Wants, Wish, judge};
 
@@ -291,7 +292,7 @@ fn broken(node: &Examined, wish: &Wish, is_apart: bool) -> Option<Finding> {
                 true => {
                     format!("{remedy}. If the application connects the nodes itself, check that")
                 }
-                false => format!("nothing, if it needs no discovery. Otherwise {remedy}"),
+                false => format!("{NOTHING}, if it needs no discovery. {OTHERWISE} {remedy}"),
             };
             (finding.remedy(remedy), is_apart)
         }
@@ -320,8 +321,10 @@ fn broken(node: &Examined, wish: &Wish, is_apart: bool) -> Option<Finding> {
         Wants::Named(_) | Wants::Addresses(_) | Wants::Present(_) if !lists_others => {
             let seen = format!("its {wish} lists no other node");
             let remedy = match is_apart {
-                true => "add the other nodes to that list",
-                false => "nothing, if it is the only node. Otherwise add the others to that list",
+                true => "add the other nodes to that list".to_owned(),
+                false => format!(
+                    "{NOTHING}, if it is the only node. {OTHERWISE} add the others to that list"
+                ),
             };
             let is_in_kubernetes = wish.strategy.starts_with("Kubernetes")
                 || node
@@ -330,7 +333,7 @@ fn broken(node: &Examined, wish: &Wish, is_apart: bool) -> Option<Finding> {
                     .any(|facts| facts.environment.is_in_kubernetes());
             let remedy = match wish.asks_dns() && is_in_kubernetes {
                 true => format!("{remedy}. Note that {UNREADY}"),
-                false => remedy.to_owned(),
+                false => remedy,
             };
             (
                 new(Code::StrategyListsNobody, seen).remedy(remedy),
@@ -365,7 +368,7 @@ fn wrong_name(node: &Examined, wish: &Wish, name: &NodeName, survey: &Survey) ->
     let address = name.host().parse::<IpAddr>().ok();
     let proto_dist = match (facts.has_family_of(name), facts.uses_ipv6()) {
         (true, _) => "",
-        (false, false) => ", and with -proto_dist inet6_tcp (ERL_AFLAGS)",
+        (false, false) => concat!(", and with -proto_dist inet6_tcp (", erl_aflags!(), ")"),
         (false, true) => ", and without -proto_dist inet6_tcp",
     };
     let host = match address {
@@ -376,7 +379,7 @@ fn wrong_name(node: &Examined, wish: &Wish, name: &NodeName, survey: &Survey) ->
     let form = if name.is_long() { "name" } else { "sname" };
     let rename = format!(
         "start each node under the name that is dialled{proto_dist}, in rel/env.sh.eex: \
-         export RELEASE_DISTRIBUTION={form} RELEASE_NODE={}@{host}",
+         export RELEASE_DISTRIBUTION={form} {RELEASE_NODE}={}@{host}",
         quoted(name.name())
     );
     let (why, remedy) = if name.is_long() != own.is_long() {
@@ -405,8 +408,8 @@ fn wrong_name(node: &Examined, wish: &Wish, name: &NodeName, survey: &Survey) ->
             && (!is_loopback(real.host()) || is_on_its_host && real != *own);
         let remedy = match wish.wants {
             Wants::Addresses(_) => rename,
-            _ if can_dial => format!("list {real} in its place, or start that node as {name}"),
-            _ => format!("start that node as {name}"),
+            _ if can_dial => format!("list {real} in its place, or {START_THAT_NODE_AS} {name}"),
+            _ => format!("{START_THAT_NODE_AS} {name}"),
         } + &if_new_form(&real, name.is_long());
         (format!("the node there is called {real}"), remedy)
     };

@@ -11,6 +11,7 @@ use beamlink_wire::shell::quoted;
 
 use crate::NodeName;
 use crate::cluster::exesdb::store::Side;
+use crate::phrases::{WAIT_COMMAND, WHERE_N_IS};
 use crate::term::{Atom, Term};
 
 /// Returns `template` as one line, without its comments, and with each `<%= name %>` replaced by
@@ -148,9 +149,8 @@ pub(super) fn wait(node: &NodeName, replicas: impl Display) -> String {
 /// Returns `remedy` with `node` and `replicas` in place of the placeholders `NODE` and `N` of its
 /// `beamlink validate` command.
 pub(super) fn fill_wait(remedy: &str, node: &NodeName, replicas: usize) -> String {
-    let general = "beamlink validate NODE --replicas N --wait 120";
-    let remedy = remedy.replace(general, &wait(node, replicas));
-    remedy.replace(", where N is the number of nodes with the store", "")
+    let remedy = remedy.replace(WAIT_COMMAND, &wait(node, replicas));
+    remedy.replace(WHERE_N_IS, "")
 }
 
 /// Returns the prefix of the names of all files that a rescue of `store` exports. Hyphens in

@@ -20,6 +20,7 @@ use crate::cluster::exesdb::{LocalReplica, Replicas};
 use crate::code::Code;
 use crate::finding::Finding;
 use crate::findings::majority::answered;
+use crate::phrases::{ERL_AFLAGS, NOTHING, OTHERWISE, RELEASE_NODE, START_THAT_NODE_AS};
 use crate::severity::Severity;
 use crate::survey::{Examined, Facts, Services};
 
@@ -54,7 +55,7 @@ const AT_NEXT_START: &[Code] = &[
 
 /// Phrases which show that a remedy gives a node a new name or flag, and so needs a restart, even
 /// if its code is not in `AT_NEXT_START`.
-const OF_NEXT_START: [&str; 3] = ["RELEASE_NODE", "start that node as", "ERL_AFLAGS"];
+const OF_NEXT_START: [&str; 3] = [RELEASE_NODE, START_THAT_NODE_AS, ERL_AFLAGS];
 
 /// The findings whose remedy only tells the user to wait or to investigate. The remedy of any other
 /// finding may start or connect a node, and so put a replica at risk.
@@ -160,8 +161,7 @@ pub fn take_precaution(findings: &mut [Finding]) -> Option<String> {
 
 fn is_passive(finding: &Finding) -> bool {
     let remedy = &finding.remedy;
-    PASSIVE.contains(&finding.code)
-        || remedy.starts_with("nothing") && !remedy.contains("Otherwise")
+    PASSIVE.contains(&finding.code) || remedy.starts_with(NOTHING) && !remedy.contains(OTHERWISE)
 }
 
 /// Returns the stores of which `node` is the only member, and which it would delete to join another
