@@ -1,6 +1,6 @@
 //! Finds a node that another one lists. Its name means what it means on that other node's host.
 //!
-//! On our host, the same name may lead to a "namesake": a different node with the same name.
+//! On our host, the same name may lead to a different node.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -41,7 +41,9 @@ pub(super) async fn host_of(node: &NodeName, first: &Visitor, settings: &Visit) 
         false => match address_on(first, host).await {
             Some(address) if address.is_loopback() => route.host().to_owned(),
             Some(address) => address.to_string(),
-            None if is_same_node(node, first).await == Some(false) => return Err(namesake(first)),
+            None if is_same_node(node, first).await == Some(false) => {
+                return Err(ambiguous_name(first));
+            }
             None => return Ok(None),
         },
     };
@@ -57,12 +59,12 @@ pub(super) async fn host_of(node: &NodeName, first: &Visitor, settings: &Visit) 
     // node.
     match (is_same_node(node, first).await, is_forwarded) {
         (Some(true), _) | (None, true) => Ok(None),
-        (Some(false), true) => Err(namesake(first)),
+        (Some(false), true) => Err(ambiguous_name(first)),
         (_, false) => Ok(Some(there)),
     }
 }
 
-fn namesake(first: &Visitor) -> Failure {
+fn ambiguous_name(first: &Visitor) -> Failure {
     let peer = first.peer();
     let why = format!("here, this name may lead to another node than on the host of {peer}");
     Failure::new(Exit::Refused, why + "; use --via")

@@ -289,7 +289,7 @@ impl Exchange {
             // heartbeats. If it comes from another host, report that two nodes have the same name.
             Verdict::OwnEcho if is_here(from.ip()) => {}
             Verdict::OwnEcho => {
-                self.runtime.note_namesake();
+                self.runtime.note_name_clash();
                 self.reject(from.ip(), Rejection::OurName, |_| OUR_NAME.to_owned())
                     .await;
             }

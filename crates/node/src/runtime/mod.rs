@@ -198,8 +198,8 @@ struct Common {
     cookies: RwLock<Cookies>,
     /// Notifies its receivers whenever a cookie or a certificate is replaced.
     credentials: watch::Sender<()>,
-    /// The time until which we assume that another host runs a node with our name (a namesake).
-    namesake_until: Mutex<Option<Instant>>,
+    /// The time until which we assume that another host runs a node with our name.
+    name_clash_until: Mutex<Option<Instant>>,
     /// The hosts of peers that are not at the host in their name.
     hosts: RwLock<HashMap<NodeName, String>>,
     /// See [`Runtime::use_tls`].
@@ -215,7 +215,7 @@ impl Runtime {
             challenges: Challenges::default(),
             cookies: RwLock::new(Cookies::new(settings.cookie.clone())),
             credentials: watch::Sender::new(()),
-            namesake_until: Mutex::default(),
+            name_clash_until: Mutex::default(),
             hosts: RwLock::default(),
             tls: OnceLock::new(),
         };

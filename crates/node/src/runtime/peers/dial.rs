@@ -1,6 +1,4 @@
 //! Connects to a peer by its name: finds its host and port, connects, and runs the handshake.
-//!
-//! A *namesake* is a node on another host that has the same name as this node.
 
 use std::io;
 use std::net::SocketAddr;
@@ -23,9 +21,9 @@ use crate::tls::Tls;
 
 /// How long our attempt waits while the peer dials us.
 const COURTESY: Duration = Duration::from_millis(250);
-/// How long we assume that a namesake is running after its last gossip heartbeat. This is four
-/// times the longest pause between two heartbeats.
-const NAMESAKE: Duration = Duration::from_secs(20);
+/// How long we assume that another host runs a node with our name, after that node's last gossip
+/// heartbeat. This is four times the longest pause between two heartbeats.
+const NAME_CLASH: Duration = Duration::from_secs(20);
 
 /// How the port of a peer is found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -233,12 +231,12 @@ impl Runtime {
     }
 
     /// Records that a gossip heartbeat with this node's name has arrived from another host.
-    pub(crate) fn note_namesake(&self) {
-        *self.0.common.namesake_until.lock().unpoisoned() = Some(Instant::now() + NAMESAKE);
+    pub(crate) fn note_name_clash(&self) {
+        *self.0.common.name_clash_until.lock().unpoisoned() = Some(Instant::now() + NAME_CLASH);
     }
 
-    fn has_namesake(&self) -> bool {
-        let until = *self.0.common.namesake_until.lock().unpoisoned();
+    fn has_name_clash(&self) -> bool {
+        let until = *self.0.common.name_clash_until.lock().unpoisoned();
         until.is_some_and(|until| Instant::now() < until)
     }
 
@@ -320,7 +318,7 @@ impl Runtime {
         // dead, unless we still have it. Do not say so while another node has our name: the
         // connection may be that node's, and must stay.
         let may_replace = if_alive == IfAlive::Replace;
-        let dead = || may_replace && !self.table().is_up(peer) && !self.has_namesake();
+        let dead = || may_replace && !self.table().is_up(peer) && !self.has_name_clash();
         let is_ours = |challenge| self.0.common.challenges.contains(challenge);
         let Some(connected) = shake(&mut machine, &first, &mut wire, dead, is_ours).await? else {
             return Ok(false);
