@@ -12,8 +12,7 @@ use std::time::{Duration, SystemTime};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
-use self::format::Secrets;
-pub(crate) use self::format::{Decoded, Format};
+pub(crate) use self::format::{Decoded, Format, Secrets};
 use super::{Mismatch, Presence, Rejection, Report, Reporter, Strategy, is_here};
 use crate::gossip::{Gossip, GossipSocket, Heard, Schedule, Source, Verdict};
 use crate::lock::Lock;
@@ -21,7 +20,7 @@ use crate::log;
 use crate::runtime::Runtime;
 use crate::tally::Tally;
 use crate::timer::until;
-use crate::{GossipSecret, NodeName, gossip};
+use crate::{NodeName, gossip};
 
 /// How often the network interfaces are read again.
 pub(super) const REFRESH: Duration = Duration::from_secs(3);
@@ -86,9 +85,9 @@ impl Traffic {
             .map(|count| count.load(Ordering::Relaxed))
     }
 
-    /// Changes the secrets, that of our own heartbeats first.
-    pub(crate) fn set_secrets(&self, [current, old]: [Option<GossipSecret>; 2]) {
-        self.secrets.send_replace(Some(Secrets { current, old }));
+    /// Changes the secrets with which heartbeats are sent and accepted.
+    pub(crate) fn set_secrets(&self, secrets: Secrets) {
+        self.secrets.send_replace(Some(secrets));
     }
 }
 
@@ -105,7 +104,7 @@ pub(crate) struct Heartbeats {
     /// The node's runtime, from which the current cookie is read.
     pub(crate) runtime: Runtime,
     /// Where the cookie and the secret came from.
-    pub(crate) origins: [String; 2],
+    pub(crate) origins: Origins,
 }
 
 impl Strategy for Heartbeats {
@@ -122,11 +121,10 @@ impl Strategy for Heartbeats {
     async fn run(self, reporter: Reporter) {
         let own = reporter.own_name();
         let mut presence = reporter.presence();
-        let [cookie, secret] = self.origins;
         let mut exchange = Exchange {
             format: Format::new(own, &self.settings, self.is_authenticated),
             runtime: self.runtime,
-            origins: Origins { cookie, secret },
+            origins: self.origins,
             schedule: Schedule::new(Instant::now().into_std()),
             rejected: Tally::new(),
             presence: presence.borrow_and_update().clone(),
@@ -140,9 +138,10 @@ impl Strategy for Heartbeats {
 }
 
 /// Where the cookie and the gossip secret came from, for the message about a key that differs.
-struct Origins {
-    cookie: String,
-    secret: String,
+#[derive(Debug)]
+pub(crate) struct Origins {
+    pub(crate) cookie: String,
+    pub(crate) secret: String,
 }
 
 /// The heartbeats of a running node, in both directions.

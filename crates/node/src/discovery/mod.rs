@@ -77,7 +77,7 @@ pub use crate::resolve::is_here;
 pub use access::{Access, is_tool};
 #[cfg(feature = "dns")]
 pub use dns::{Dns, Srv};
-pub(crate) use gossip::{Decoded, EMPTY_SECRET, Format, Heartbeats, Traffic};
+pub(crate) use gossip::{Decoded, EMPTY_SECRET, Format, Heartbeats, Origins, Secrets, Traffic};
 pub use hosts::Hosts;
 #[cfg(feature = "kubernetes")]
 pub use kubernetes::{Kubernetes, KubernetesMode, UnknownKubernetesMode};

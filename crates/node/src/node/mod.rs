@@ -55,6 +55,7 @@ pub use visitor::{VisitBuilder, Visitor};
 pub use visitor_calls::Recipient;
 
 use crate::cluster::{Events, Visibility};
+use crate::discovery::Secrets;
 use crate::epmd::EpmdKeeper;
 use crate::gossip::Tally;
 use crate::otp::Functions;
@@ -160,6 +161,10 @@ impl Node {
     /// are sent and accepted with that secret too. With AuthenticatedGossip, an empty secret
     /// changes nothing, and is logged.
     pub fn set_gossip_secret(&self, secret: Option<GossipSecret>, old: Option<GossipSecret>) {
-        self.handle.shared.traffic().set_secrets([secret, old]);
+        let secrets = Secrets {
+            current: secret,
+            old,
+        };
+        self.handle.shared.traffic().set_secrets(secrets);
     }
 }

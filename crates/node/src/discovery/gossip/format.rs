@@ -23,10 +23,10 @@ pub(crate) enum Decoded {
 
 /// The secrets with which a node sends and accepts heartbeats.
 #[derive(Debug, Clone)]
-pub(super) struct Secrets {
-    pub(super) current: Option<GossipSecret>,
+pub(crate) struct Secrets {
+    pub(crate) current: Option<GossipSecret>,
     /// The previous secret, while the cluster changes its secret.
-    pub(super) old: Option<GossipSecret>,
+    pub(crate) old: Option<GossipSecret>,
 }
 
 /// The format of a node's heartbeats, with its secrets.

@@ -14,7 +14,7 @@ use super::{HostFinder, NodeBuilder};
 use crate::cluster::{
     self, AtGuestLimit, Demand, ListenAt, Shared, Visibility, VisibilityConfig, exesdb::ExEsdb,
 };
-use crate::discovery::{EMPTY_SECRET, Heartbeats, Prepared, Wanted, is_here};
+use crate::discovery::{EMPTY_SECRET, Heartbeats, Origins, Prepared, Wanted, is_here};
 use crate::dist::HandshakeError;
 use crate::epmd::{EpmdKeeper, EpmdMode, EpmdSettings};
 use crate::gossip::GossipSocket;
@@ -234,8 +234,10 @@ impl NodeBuilder {
                 traffic: shared.traffic().clone(),
                 is_authenticated: self.is_gossip_authenticated,
                 runtime: runtime.clone(),
-                origins: [&self.wording.cookie_origin, &self.wording.secret_origin]
-                    .map(String::clone),
+                origins: Origins {
+                    cookie: self.wording.cookie_origin.clone(),
+                    secret: self.wording.secret_origin.clone(),
+                },
             });
         let strategies = heartbeats.map(Prepared::new).into_iter();
         let strategies = strategies.chain(self.strategies.iter().map(Wanted::prepare));
