@@ -23,7 +23,10 @@ impl Disk {
 
     /// Leaves no room on it.
     pub fn fill(&self) {
-        let filler = (File::options().create(true).append(true)).open(self.0.join("filler"));
+        let filler = File::options()
+            .create(true)
+            .append(true)
+            .open(self.0.join("filler"));
         let mut filler = filler.or_broken(self.0.display());
         // Write zeros until the disk is full. The copy always ends with that error, so ignore it.
         let _ = io::copy(&mut io::repeat(0), &mut filler);

@@ -74,7 +74,8 @@ impl EventStore {
     ) -> Result<EventStore, Missing> {
         let mut store = EventStore::new(match EventStore::is_chosen() {
             true => options.env("FIXTURE_EXESDB_GOSSIP", "on"),
-            false => (options.env("FIXTURE_REPLICA", "on"))
+            false => options
+                .env("FIXTURE_REPLICA", "on")
                 .env("FIXTURE_GOSSIP", "on")
                 .env("FIXTURE_BROADCAST_ONLY", "true"),
         });
@@ -116,7 +117,9 @@ impl EventStore {
 
     /// Returns whether the environment chooses the real ExESDB.
     pub fn is_chosen() -> bool {
-        (SOURCES.iter()).any(|(name, _)| std::env::var_os(name).is_some())
+        SOURCES
+            .iter()
+            .any(|(name, _)| std::env::var_os(name).is_some())
     }
 
     fn new(options: BeamOptions<'static>) -> EventStore {

@@ -390,7 +390,10 @@ impl Sources<'_> {
         let stores = stores.map(|(name, store)| Store {
             name: name.to_owned(),
             members: store.members().iter().map(|it| it.to_string()).collect(),
-            leaders: (store.sides.iter().flat_map(|side| &side.leader))
+            leaders: store
+                .sides
+                .iter()
+                .flat_map(|side| &side.leader)
                 .map(NodeName::to_string)
                 .collect(),
             streams: self
@@ -410,7 +413,9 @@ fn is_partitioned(node: &NodeName, findings: &[Finding]) -> bool {
         Subject::Nodes(subjects) => subjects.contains(node),
         Subject::Host(_) => false,
     };
-    (findings.iter()).any(|finding| finding.code == Code::Partitioned && names_node(finding))
+    findings
+        .iter()
+        .any(|finding| finding.code == Code::Partitioned && names_node(finding))
 }
 
 /// Returns the OTP release of a BEAM, or the name of another runtime, such as `beamlink`.

@@ -407,7 +407,9 @@ fn errors(failures: &[sample::Failure], seconds: f64) -> Vec<Errors> {
     let mut errors: Vec<Errors> = kinds.into_iter().map(sum).collect();
     errors.sort_by(|a, b| {
         let rates = |it: &Errors| [it.crashes_per_second, it.events_per_second];
-        (rates(b).partial_cmp(&rates(a))).unwrap_or(std::cmp::Ordering::Equal)
+        rates(b)
+            .partial_cmp(&rates(a))
+            .unwrap_or(std::cmp::Ordering::Equal)
     });
     errors
 }

@@ -148,8 +148,9 @@ pub(super) fn diagnose(node: &str, seen: &Measurements) -> Inspection {
     let judged = judges.iter().flat_map(|judge| judge(seen, &load));
     let judged: Vec<Judged> = judged.chain(spikes).chain(failed).collect();
     let is_congested = work::is_congested(seen, &load);
-    let starves =
-        (judged.iter()).any(|(it, is_finding)| *is_finding && is_delayed(it, &load, is_congested));
+    let starves = judged
+        .iter()
+        .any(|(it, is_finding)| *is_finding && is_delayed(it, &load, is_congested));
     let (mut findings, mut observations) = (Vec::new(), Vec::new());
     for (mut problem, mut is_finding) in judged {
         match &mut problem {

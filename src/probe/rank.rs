@@ -186,7 +186,10 @@ fn is_cause(cause: &Finding, effect: &Finding) -> bool {
             && match &effect.problem {
                 P::Errors { errors } => queue.may_cause(errors),
                 P::Queue { queue: other, .. } if other != queue => {
-                    (other.holders.first()).is_some_and(|holder| has(&queue.callers, &holder.name))
+                    other
+                        .holders
+                        .first()
+                        .is_some_and(|holder| has(&queue.callers, &holder.name))
                         && matches!(cause.problem, P::Blocked { .. })
                 }
                 P::Memory { processes, .. } => has(&queue.callers, &processes.group.name),

@@ -138,7 +138,11 @@ pub(super) fn sum(looks: &[&[Sighting]]) -> Vec<Work> {
     };
     let mut work: Vec<Work> = distinct.into_iter().map(describe).collect();
     let is_foreign = |it: &Work| it.processes.application_frame.is_none();
-    work.sort_by(|a, b| (is_foreign(a).cmp(&is_foreign(b))).then(b.average.total_cmp(&a.average)));
+    work.sort_by(|a, b| {
+        is_foreign(a)
+            .cmp(&is_foreign(b))
+            .then(b.average.total_cmp(&a.average))
+    });
     work.truncate(MOST);
     work
 }

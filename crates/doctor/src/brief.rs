@@ -44,7 +44,9 @@ pub fn brief(all: &[Finding], matrix: &Matrix) -> Vec<Finding> {
         }
         let mut brief = finding.clone();
         let is_stage = |name: &str| Stage::ALL.iter().any(|stage| stage.name() == name);
-        (brief.evidence).retain(|(name, _)| !DETAILS.contains(&name.as_str()) && !is_stage(name));
+        brief
+            .evidence
+            .retain(|(name, _)| !DETAILS.contains(&name.as_str()) && !is_stage(name));
         let mut general = Finding {
             subject: Subject::Nodes(Vec::new()),
             seen: String::new(),
@@ -52,7 +54,9 @@ pub fn brief(all: &[Finding], matrix: &Matrix) -> Vec<Finding> {
             remedy: without_node(&finding.remedy, finding),
             ..brief.clone()
         };
-        (general.evidence).retain(|(name, _)| !OF_ONE_NODE.contains(&name.as_str()));
+        general
+            .evidence
+            .retain(|(name, _)| !OF_ONE_NODE.contains(&name.as_str()));
         let place = kept.iter().position(|(known, _)| *known == general);
         places.push((finding, place.unwrap_or(kept.len())));
         match place.map(|place| &mut kept[place]) {

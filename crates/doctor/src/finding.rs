@@ -92,9 +92,9 @@ impl Finding {
         // If a command in the default remedy ends in the placeholder `NODE`, fill in the first node
         // that the finding is about.
         let remedy = match subject.nodes().first() {
-            Some(node) => {
-                (code.remedy()).replace(FINAL_NODE, &format!(" {}`", quoted(node.as_str())))
-            }
+            Some(node) => code
+                .remedy()
+                .replace(FINAL_NODE, &format!(" {}`", quoted(node.as_str()))),
             None => code.remedy().to_owned(),
         };
         Finding {

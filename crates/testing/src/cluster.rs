@@ -169,7 +169,11 @@ impl Cluster {
             .map_err(TestError::node)?;
         let peers: Vec<_> = self.running().map(|beam| beam.name().as_str()).collect();
         let service = Service::start(&self.project, host.clone(), command, &peers).await?;
-        (self.health.services.lock().unpoisoned()).push(service.program.clone());
+        self.health
+            .services
+            .lock()
+            .unpoisoned()
+            .push(service.program.clone());
         self.rust_hosts.lock().unpoisoned().insert(host.to_string());
         for beam in self.running() {
             self.connect_rust_nodes(beam).await?;

@@ -112,7 +112,11 @@ fn stack_of(error: &RpcError) -> String {
         let arity = arity
             .as_list()
             .map_or(arity.to_string(), |it| it.len().to_string());
-        let place = (place.0.file.zip(place.0.line)).map(|(file, line)| format!("{file}:{line}: "));
+        let place = place
+            .0
+            .file
+            .zip(place.0.line)
+            .map(|(file, line)| format!("{file}:{line}: "));
         Some(format!(
             "\n    {}{module}.{}/{arity}",
             place.unwrap_or_default(),

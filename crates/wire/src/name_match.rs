@@ -46,7 +46,9 @@ impl NameMatch {
 pub(crate) fn is_same(one: &str, other: &str) -> bool {
     match (address(one), address(other)) {
         (Some(one), Some(other)) => one == other,
-        _ => (one.trim_end_matches('.')).eq_ignore_ascii_case(other.trim_end_matches('.')),
+        _ => one
+            .trim_end_matches('.')
+            .eq_ignore_ascii_case(other.trim_end_matches('.')),
     }
 }
 

@@ -169,7 +169,10 @@ fn memory(load: &Load) -> Vec<String> {
     ]
     .map(bytes);
     let resident = resident.unwrap_or_default();
-    let machine = (load.account.machine_memory).filter(|it| it.share() >= NOTABLE_SHARE);
+    let machine = load
+        .account
+        .machine_memory
+        .filter(|it| it.share() >= NOTABLE_SHARE);
     let container = load.account.container_memory.map(|it| ("container", it));
     let whole = container.or(machine.map(|it| ("machine", it)));
     let whole =
@@ -196,7 +199,9 @@ fn memory(load: &Load) -> Vec<String> {
             part.unwrap_or_default()
         )
     };
-    let kinds = (kinds.clone()).map(|it| (it.memory, it.binaries, group(&it.group)));
+    let kinds = kinds
+        .clone()
+        .map(|it| (it.memory, it.binaries, group(&it.group)));
     let single = load.processes.iter().filter(|process| {
         let mut usual = load.account.kinds.iter().filter(|it| is_usual(it));
         !usual.any(|it| it.group.example.pid == process.pid)

@@ -55,7 +55,12 @@ pub(super) fn describe(
         loads.push(inspection.load);
     }
     let (findings, observations) = (rank(findings), rank(observations));
-    let shown = || (findings.iter().take(2 * SHOWN)).chain(observations.iter().take(SHOWN));
+    let shown = || {
+        findings
+            .iter()
+            .take(2 * SHOWN)
+            .chain(observations.iter().take(SHOWN))
+    };
     let mut paragraphs = Vec::new();
     let (mut comparisons, mut not_compared) = (Vec::new(), Vec::new());
     for load in &loads {
@@ -105,7 +110,10 @@ pub(super) fn describe(
     }
     // Print the findings in reverse order, with the most serious last. The end of the output is
     // what stays visible in a terminal.
-    let cut = (findings.iter().skip(2 * SHOWN)).chain(observations.iter().skip(SHOWN));
+    let cut = findings
+        .iter()
+        .skip(2 * SHOWN)
+        .chain(observations.iter().skip(SHOWN));
     let cut = listed(cut.map(|it| briefly(it, targets)));
     if !cut.is_empty() {
         paragraphs.push(format!("--json also has: {}", foreign::line(&cut)));

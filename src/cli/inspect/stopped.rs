@@ -69,12 +69,16 @@ pub(super) fn parts(load: &Load) -> Option<BTreeMap<Part, Rate>> {
             supervisor: supervisor.clone(),
         })
     });
-    let named = (peers.map(|name| Part::Peer { name }))
+    let named = peers
+        .map(|name| Part::Peer { name })
         .chain(applications.map(|name| Part::Application { name }))
         .chain(registered.map(|name| Part::Process { name }))
         .chain(children);
     let works = |kind: &&Kind| {
-        (inventory.working.as_ref()).is_none_or(|it| it.contains_key(&kind.group.name))
+        inventory
+            .working
+            .as_ref()
+            .is_none_or(|it| it.contains_key(&kind.group.name))
             && !kind.is_platform
             && kind.reductions_per_second >= noise(kind).saturating_add(WORKING)
     };

@@ -59,7 +59,11 @@ pub(super) fn words(finding: &Finding, targets: &Targets) -> Words {
         K::Spike => here.spike(problem),
         K::NotExamined => here.not_examined(problem),
     };
-    debug_assert!((found.iter()).all(|it| super::titles(problem.into()).contains(&it.0)));
+    debug_assert!(
+        found
+            .iter()
+            .all(|it| super::titles(problem.into()).contains(&it.0))
+    );
     let unknown = || ("Problem", vec![format!("{problem:?}")], "see --json".into());
     let (title, seen, remedy) = found.unwrap_or_else(unknown);
     Words {

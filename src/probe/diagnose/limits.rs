@@ -109,7 +109,8 @@ fn memory(seen: &Measurements, load: &Load) -> Option<Problem> {
         (account.container_memory, false),
         (account.machine_memory, true),
     ];
-    let (usage, is_machine) = (limits.into_iter())
+    let (usage, is_machine) = limits
+        .into_iter()
         .filter_map(|(usage, is_machine)| Some((usage.filter(is_near)?, is_machine)))
         .min_by_key(|(usage, _)| usage.limit.saturating_sub(usage.count))?;
     Some(Problem::MemoryLimit {

@@ -96,7 +96,9 @@ fn callee<'a>(
     // Treat repeated calls to a process on an unresponsive node as one long wait. Each of them
     // fails after some seconds, and the next one waits in the same way.
     let is_still_silent = callee.is_silent()
-        && (earlier.callee(before)).is_some_and(|it| it.is_silent() && it.id == callee.id);
+        && earlier
+            .callee(before)
+            .is_some_and(|it| it.is_silent() && it.id == callee.id);
     (is_still_silent || caller.is_in_call_since(before)).then_some(callee)
 }
 

@@ -340,7 +340,10 @@ fn busy(seen: &Measurements, load: &Load) -> Option<Problem> {
 }
 
 fn busy_process(seen: &Measurements, load: &Load) -> Option<Problem> {
-    let leader = (load.processes.iter()).max_by_key(|it| it.reductions_per_second)?;
+    let leader = load
+        .processes
+        .iter()
+        .max_by_key(|it| it.reductions_per_second)?;
     let (rate, schedulers) = (leader.reductions_per_second, load.schedulers.iter().sum());
     let share = load.account.share_of_work(rate);
     let dirty_schedulers: f64 = seen.after.utilization_since(&seen.before)[1].iter().sum();

@@ -213,7 +213,10 @@ pub(super) fn nodes(finding: &Finding) -> Vec<String> {
 /// configuration.
 pub(super) fn explains_separation(finding: &Finding, survey: &Survey) -> bool {
     let about = nodes(finding);
-    let mut about = (survey.nodes.iter()).filter(|node| about.contains(&node.node.to_string()));
+    let mut about = survey
+        .nodes
+        .iter()
+        .filter(|node| about.contains(&node.node.to_string()));
     finding.severity == Severity::Fault
         && match finding.code {
             Code::CookieFileMode | Code::NodeUnexamined | Code::TicktimeDiffers => false,
@@ -234,7 +237,9 @@ pub(super) fn is_unregistered(finding: &Finding) -> bool {
 /// Returns whether a finding says that `node` does not gossip, although the others do.
 pub(super) fn lacks_gossip(found: &[Finding], node: &NodeName) -> bool {
     let subject = Subject::Node(node.clone());
-    (found.iter()).any(|finding| finding.code == Code::NotGossiping && finding.subject == subject)
+    found
+        .iter()
+        .any(|finding| finding.code == Code::NotGossiping && finding.subject == subject)
 }
 
 #[cfg(test)]

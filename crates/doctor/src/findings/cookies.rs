@@ -160,7 +160,10 @@ pub(super) fn refused_visit(node: &NodeName, place: &str, survey: &Survey) -> Fi
 /// split of that data as long as it cannot examine the node.
 fn may_hold_data(node: &NodeName, survey: &Survey) -> bool {
     let mut facts = survey.answering_members().flat_map(|peer| &peer.facts);
-    let mut databases = (survey.services.values()).flat_map(|services| &services.mnesia);
+    let mut databases = survey
+        .services
+        .values()
+        .flat_map(|services| &services.mnesia);
     facts.any(|facts| facts.runs_a_store() || facts.runs_exesdb())
         || databases.any(|mnesia| mnesia.members.contains(node))
 }

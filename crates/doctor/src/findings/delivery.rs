@@ -30,7 +30,9 @@ pub(super) fn remedy_for_loss(survey: &Survey) -> String {
 /// to do about it.
 pub(super) fn remedy(survey: &Survey) -> String {
     let gossiping = Vec::from_iter(survey.answering_members().filter(|node| node.gossips()));
-    let mut settings = (gossiping.iter()).filter_map(|node| node.facts.as_ref()?.gossip.as_ref());
+    let mut settings = gossiping
+        .iter()
+        .filter_map(|node| node.facts.as_ref()?.gossip.as_ref());
     if settings.any(|gossip| gossip.broadcast_only && gossip.multicast_addr.is_multicast()) {
         return NO_GROUP.to_owned();
     }

@@ -36,7 +36,10 @@ const IF_NOT: &str = ". If not: ";
 pub(super) fn add_separation(survey: &Survey, found: &mut [Finding]) {
     let (judge, is_guest) = (judge(survey), survey.guests());
     let is_named_by_alias = |node: &NodeName| {
-        let mut named = (survey.nodes.iter()).filter(|alias| survey.named.contains(&alias.node));
+        let mut named = survey
+            .nodes
+            .iter()
+            .filter(|alias| survey.named.contains(&alias.node));
         named.any(|alias| {
             alias.node.name() == node.name() && alias.real_name().as_ref() == Some(node)
         })

@@ -20,7 +20,9 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     found.extend(differences(survey, false));
     found.extend(differences(survey, true));
     let is_connected = |node: &NodeName| {
-        (survey.answering_members()).all(|other| other.node == *node || other.lists(node))
+        survey
+            .answering_members()
+            .all(|other| other.node == *node || other.lists(node))
     };
     for finding in strategies(survey).into_iter().chain(clocks(survey)) {
         let is_hint = finding.subject.nodes().iter().all(is_connected);

@@ -27,7 +27,10 @@ pub(super) fn finding(survey: &Survey) -> Option<Finding> {
         .filter(|first| **first != Missing::default())?;
     let strangers = survey.other_clusters.iter().map(|(node, _)| node);
     let is_exesdb = survey.expects_exesdb
-        || (survey.nodes.iter().chain(strangers))
+        || survey
+            .nodes
+            .iter()
+            .chain(strangers)
             .any(|node| shows_exesdb(node) || has_exesdb_variable(node));
     let (reasons, remedies) = first.reasons_and_remedies(is_exesdb);
     let seen = format!(

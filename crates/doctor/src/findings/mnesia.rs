@@ -72,9 +72,16 @@ fn split(parts: &[Vec<NodeName>], nodes: &[Examined]) -> Option<Finding> {
     );
     let mut finding = Finding::new(Code::MnesiaSplit, subject(apart.concat()), seen);
     let members = parts.concat();
-    let lists_all =
-        |node: &Examined| (members.iter()).all(|other| *other == node.node || node.lists(other));
-    if !(nodes.iter().filter(|node| members.contains(&node.node))).all(lists_all) {
+    let lists_all = |node: &Examined| {
+        members
+            .iter()
+            .all(|other| *other == node.node || node.lists(other))
+    };
+    if !nodes
+        .iter()
+        .filter(|node| members.contains(&node.node))
+        .all(lists_all)
+    {
         finding.remedy.insert_str(0, "connect the nodes, and ");
     }
     Some(finding)

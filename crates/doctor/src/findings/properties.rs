@@ -249,9 +249,9 @@ impl Scenario {
             ..Survey::default()
         };
         let wish = match self.discovery {
-            Discovery::ByHand => {
-                (variation.has_unused_library).then(|| wish("DNSCluster", Wants::Nobody))
-            }
+            Discovery::ByHand => variation
+                .has_unused_library
+                .then(|| wish("DNSCluster", Wants::Nobody)),
             Discovery::Epmd => Some(wish("Epmd", Wants::Named(names.clone()))),
             Discovery::Dns => Some(wish("DNSPoll", Wants::Addresses(names.clone()))),
             _ => Some(wish("Gossip", Wants::Heartbeats)),
@@ -308,7 +308,9 @@ fn hear(survey: &mut Survey, node: &NodeName, from: IpAddr) {
     let label = "ours".to_owned();
     let secrets = Candidates::new([Candidate { label, secret }]);
     let (from, to) = ((from, 45_892).into(), (Ipv4Addr::BROADCAST, 45_892));
-    (survey.heartbeats).note(&secrets, from, to, &packet, Instant::now());
+    survey
+        .heartbeats
+        .note(&secrets, from, to, &packet, Instant::now());
 }
 
 /// Connects a guest to `member` and its peers.

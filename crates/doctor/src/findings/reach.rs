@@ -139,7 +139,9 @@ fn of_visit(node: &Examined, survey: &Survey) -> Option<Finding> {
         // be told to change its own name.
         Obstacle::Handshake(HandshakeError::WrongName { .. })
             if is_loopback(name.host())
-                && (node.addresses_by_peers(&survey.nodes).iter())
+                && node
+                    .addresses_by_peers(&survey.nodes)
+                    .iter()
                     .any(|(ip, _)| !ip.is_loopback() && !home.contains(ip)) =>
         {
             host_names::only_for_its_host(name)

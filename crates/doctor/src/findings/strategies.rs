@@ -202,7 +202,10 @@ fn is_other_application(node: &Examined, wish: &Wish, name: &NodeName, survey: &
         let exists = other.stopped().is_none_or(|(stage, _)| stage > Stage::Epmd);
         real.name() == own.name() && real != *own && (exists || name.host() == own.host())
     };
-    let mut listed = (survey.nodes.iter()).filter(|other| wish.nodes().contains(&other.node));
+    let mut listed = survey
+        .nodes
+        .iter()
+        .filter(|other| wish.nodes().contains(&other.node));
     matches!(wish.wants, Wants::Present(_)) && name.name() != own.name() && listed.any(is_likelier)
 }
 
@@ -428,7 +431,10 @@ fn never_retrying(survey: &Survey, has_cause: bool) -> Option<Finding> {
     });
     let once: Vec<(&Examined, &Wish)> = once.collect();
     let answers = |name: &&NodeName| {
-        (survey.nodes.iter()).any(|other| other.node == **name && other.facts.is_some())
+        survey
+            .nodes
+            .iter()
+            .any(|other| other.node == **name && other.facts.is_some())
     };
     let mut apart = once.iter().filter(|_| !has_cause);
     let apart = apart.find_map(|(node, wish)| Some((node, missing(node, wish).find(answers)?)));

@@ -160,7 +160,10 @@ impl Candidates {
         if authenticated::has_format(packet) {
             return self.read_authenticated(packet);
         }
-        let keyed = (self.codecs.iter().enumerate())
+        let keyed = self
+            .codecs
+            .iter()
+            .enumerate()
             .find(|(_, codec)| codec.fits(packet))
             .map(|(at, codec)| (Key::Secret(at), codec));
         let (key, codec) = keyed.unwrap_or((Key::Plain, &self.plain));

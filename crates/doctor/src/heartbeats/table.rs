@@ -204,8 +204,10 @@ impl Table {
         key: Key,
         now: Instant,
     ) -> Option<News> {
-        let known =
-            (self.nodes.iter()).position(|row| row.node == node && row.source.ip() == source.ip());
+        let known = self
+            .nodes
+            .iter()
+            .position(|row| row.node == node && row.source.ip() == source.ip());
         let at = row_at(&mut self.nodes, known, &mut self.unlisted, || HeardNode {
             source,
             node,
@@ -228,7 +230,10 @@ impl Table {
         now: Instant,
     ) -> Option<News> {
         let like = |row: &Unreadable| row.reason.as_str() == reason.as_str();
-        let known = (self.unreadable.iter()).position(|row| row.source == source && like(row));
+        let known = self
+            .unreadable
+            .iter()
+            .position(|row| row.source == source && like(row));
         let at = row_at(&mut self.unreadable, known, &mut self.unlisted, || {
             Unreadable {
                 source,
@@ -252,7 +257,8 @@ impl Table {
 
     /// Returns whether a heartbeat of this row was one of AuthenticatedGossip.
     pub fn is_authenticated(&self, row: &HeardNode) -> bool {
-        (self.authenticated).contains(&(row.source.ip(), Some(row.node.clone())))
+        self.authenticated
+            .contains(&(row.source.ip(), Some(row.node.clone())))
     }
 
     /// Returns whether `source` has sent AuthenticatedGossip that none of our keys opens.
@@ -274,7 +280,9 @@ impl Table {
 
     #[cfg(any(test, debug_assertions))]
     pub(crate) fn rename(&mut self, new: impl Fn(&NodeName) -> NodeName) {
-        (self.nodes.iter_mut()).for_each(|row| row.node = new(&row.node));
+        self.nodes
+            .iter_mut()
+            .for_each(|row| row.node = new(&row.node));
         let renamed = |(ip, node): &(_, Option<_>)| (*ip, node.as_ref().map(&new));
         self.authenticated = self.authenticated.iter().map(renamed).collect();
     }

@@ -226,7 +226,9 @@ pub(super) fn separate(survey: &mut Survey) {
     for node in &removed {
         survey.services.remove(node);
         survey.via_errors.remove(node);
-        (survey.probes).retain(|probe| probe.from != *node && probe.to != *node);
+        survey
+            .probes
+            .retain(|probe| probe.from != *node && probe.to != *node);
         let all = survey.services.values_mut();
         for wish in all.flat_map(|services| services.wishes.iter_mut().flatten()) {
             wish.forget(node);

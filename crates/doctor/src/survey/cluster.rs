@@ -120,7 +120,10 @@ impl Survey {
     pub(crate) fn has_key_of_other_cookie(&self, node: &Examined) -> bool {
         let mut members = self.nodes.iter().filter_map(|node| self.gossip(node, true));
         node.refuses_cookie()
-            && (node.reach.address).is_some_and(|ip| self.heartbeats.has_unknown_key(ip))
+            && node
+                .reach
+                .address
+                .is_some_and(|ip| self.heartbeats.has_unknown_key(ip))
             && (!self.has_peer() || members.any(|gossip| gossip.secret.is_none()))
     }
 

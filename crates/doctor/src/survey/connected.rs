@@ -147,7 +147,8 @@ impl ConnectedPeers {
         }
         let overview = self.observer.overview().await;
         let views = || overview.iter().flat_map(|overview| &overview.nodes);
-        (self.former).retain(|node| views().any(|view| view.node == *node));
+        self.former
+            .retain(|node| views().any(|view| view.node == *node));
         let known = Survey {
             nodes: all.nodes,
             services: all.services,
@@ -158,7 +159,8 @@ impl ConnectedPeers {
         };
         self.untied = untied(&known);
         (all.nodes, all.services, all.untied) = (known.nodes, known.services, self.untied.clone());
-        (self.former).extend(all.nodes.iter().map(|node| node.node.clone()));
+        self.former
+            .extend(all.nodes.iter().map(|node| node.node.clone()));
         all.former = self.former.iter().cloned().collect();
         all.on_silent_hosts = self.on_silent_hosts(&all, overview.as_ref()).await;
         all
@@ -174,7 +176,10 @@ impl ConnectedPeers {
     ) -> Vec<NodeName> {
         let unresponsive = answers.nodes.iter().filter_map(|node| {
             let address = node.reach.address?;
-            (answers.unresponsive.contains(&node.node)).then_some((&node.node, address))
+            answers
+                .unresponsive
+                .contains(&node.node)
+                .then_some((&node.node, address))
         });
         let lost = overview.iter().flat_map(|it| &it.nodes).filter_map(|view| {
             let refused = view.refusal.as_ref().and_then(|(_, it)| it.address);

@@ -31,7 +31,10 @@ pub(super) async fn confirm_disagreement(
         tokio::time::sleep(CHANGE).await;
         let questions = nodes.iter_mut().map(async |(peer, known, services)| {
             let (stores, replicas) = stores(*peer, !services.streams.is_empty()).await.unzip();
-            **known = (known.take().zip(stores)).map(|(known, stores)| Stores { stores, ..known });
+            **known = known
+                .take()
+                .zip(stores)
+                .map(|(known, stores)| Stores { stores, ..known });
             services.replicas = replicas.unwrap_or_default();
             services.streams = streams(&services.replicas);
         });

@@ -80,7 +80,9 @@ impl Matrix {
         services: &BTreeMap<NodeName, Services>,
     ) -> Matrix {
         let is_selective = |it: &&Examined| {
-            (it.facts.as_ref()).is_some_and(|facts| facts.connect_all.as_deref() == Some("false"))
+            it.facts
+                .as_ref()
+                .is_some_and(|facts| facts.connect_all.as_deref() == Some("false"))
         };
         let parts = self.parts();
         for one in all.iter().filter(is_selective) {

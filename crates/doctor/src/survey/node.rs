@@ -135,7 +135,8 @@ impl Examined {
                 &Obstacle::Handshake(HandshakeError::Silent { .. })
             )
         };
-        (self.stopped()).is_some_and(|(stage, obstacle)| stage == Stage::Ping || silent(obstacle))
+        self.stopped()
+            .is_some_and(|(stage, obstacle)| stage == Stage::Ping || silent(obstacle))
     }
 
     /// Returns whether it has another cookie than we have.

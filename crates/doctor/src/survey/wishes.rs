@@ -198,7 +198,9 @@ impl Wants {
 
 impl Facts {
     pub(crate) fn uses_ipv6(&self) -> bool {
-        (self.proto_dist.as_ref()).is_some_and(|it| it.starts_with("inet6"))
+        self.proto_dist
+            .as_ref()
+            .is_some_and(|it| it.starts_with("inet6"))
     }
 
     /// Returns false if the host of `node` is an IPv4 address and this node uses IPv6, or the

@@ -224,7 +224,9 @@ impl Exchange {
 
     fn send(&mut self) {
         let (name, cookie) = (self.choose_name(), self.runtime.cookie());
-        let packets = (self.format).encode(name.as_ref(), &cookie, SystemTime::now());
+        let packets = self
+            .format
+            .encode(name.as_ref(), &cookie, SystemTime::now());
         if packets.is_empty() {
             return self
                 .schedule

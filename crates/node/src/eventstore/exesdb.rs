@@ -122,7 +122,9 @@ impl Replica {
         let mut script = self.with_variables(script);
         if let Some(server) = &self.server {
             let check = Script::new(include_bytes!("same_server.etf"));
-            script = (check.bind("Surveyed", server.clone())).import("Result", script);
+            script = check
+                .bind("Surveyed", server.clone())
+                .import("Result", script);
         }
         let answer = route.call(script.request(&self.node)).await?;
         let answer = match (&self.server, tagged(&answer, "ok")) {
@@ -192,7 +194,9 @@ impl Replica {
         } else {
             let (function, arguments) =
                 (("khepri_adv", "get_many"), vec![self.id(), path, options]);
-            (self.link.rpc(&self.node, function, arguments, self.limit)).await?
+            self.link
+                .rpc(&self.node, function, arguments, self.limit)
+                .await?
         };
         let Some([Term::Map(entries)]) = tagged(&answer, "ok") else {
             return Err(self.unexpected(&answer));

@@ -58,7 +58,8 @@ impl Known {
             self.had_one_member = true;
         }
         self.had_one_member &= health.members.len() <= 1;
-        (self.members).extend(health.members.iter().map(|it| it.node.clone()));
+        self.members
+            .extend(health.members.iter().map(|it| it.node.clone()));
         health
     }
 
@@ -72,7 +73,9 @@ impl Known {
         } = &self.last;
         let mut health = Health::of(views, &self.last.asked);
         let is_member = |node: &NodeName| health.members.iter().any(|it| it.node == *node);
-        let silent = (suspects.iter()).filter(|node| !views.contains_key(node) && !is_member(node));
+        let silent = suspects
+            .iter()
+            .filter(|node| !views.contains_key(node) && !is_member(node));
         health.silent = silent.cloned().collect();
         // Refuse a leader that is the only member of its store while other nodes may have the real
         // store. It may have restarted with an empty store, and be unable to reach them. A store
@@ -81,7 +84,9 @@ impl Known {
         // A suspect that did not answer counts as such another node only if no replica has events.
         // Otherwise a frozen application node would block a working store.
         let is_empty = !views.values().any(|view| view.has_events);
-        let suspects = (suspects.iter()).filter(|node| is_empty || views.contains_key(node));
+        let suspects = suspects
+            .iter()
+            .filter(|node| is_empty || views.contains_key(node));
         // Stop counting a former member that is no longer listed, if it was the only one and the
         // present store has events. Replacing the container of a single node replaces that node. A
         // member that restarts behind a partition is not mistaken for that, because it has no
@@ -91,7 +96,9 @@ impl Known {
         let others = BTreeSet::from_iter(suspects.chain(self.members.iter().filter(is_missed)));
         let others = Vec::from_iter(others.into_iter().filter(|it| !is_member(it)).cloned());
         let is_doubtful = |node: &mut NodeName| {
-            let is_trusted = (self.server(node)).is_some_and(|it| self.trusted.contains(&it));
+            let is_trusted = self
+                .server(node)
+                .is_some_and(|it| self.trusted.contains(&it));
             views.get(node).is_some_and(|it| it.may_join) && !is_trusted && !others.is_empty()
         };
         if let Some(node) = health.leader.take_if(is_doubtful) {
@@ -132,7 +139,9 @@ mod tests {
                 [] => None,
                 [_] => Some(Replica::Stopped),
                 [server, leader, ..] => {
-                    (survey.servers).insert(own.clone(), format!("{own}{server}").into());
+                    survey
+                        .servers
+                        .insert(own.clone(), format!("{own}{server}").into());
                     let members = letters[2..].iter().copied().map(node).collect();
                     let leader = Some(node(leader));
                     Some(Replica::Running { leader, members })
@@ -145,7 +154,9 @@ mod tests {
                 has_events: word.ends_with('!'),
                 ..View::UNKNOWN
             };
-            (survey.views).extend(replica.map(|it| (own.clone(), view(it))));
+            survey
+                .views
+                .extend(replica.map(|it| (own.clone(), view(it))));
             survey.suspects.insert(own);
         }
         survey

@@ -183,8 +183,9 @@ impl Locator {
                 let visible = visible.filter(|node| !crate::is_of_guest(node.name()));
                 let mut new = Vec::from_iter(visible);
                 new.retain(|node| listed.insert(node.clone()) && !asked.contains(node));
-                let questions =
-                    (new.iter()).map(async |it| self.node(it, limit).is_running().await);
+                let questions = new
+                    .iter()
+                    .map(async |it| self.node(it, limit).is_running().await);
                 for (answer, node) in join_all(questions).await.into_iter().zip(new) {
                     match answer {
                         Ok(true) => named.insert(node),
@@ -207,7 +208,9 @@ impl Locator {
         for (node, answer) in &answers {
             survey.views.insert(node.clone(), answer.view(store));
             let own = answer.replicas.get(store);
-            (survey.servers).extend(own.map(|own| (node.clone(), own.server.clone())));
+            survey
+                .servers
+                .extend(own.map(|own| (node.clone(), own.server.clone())));
         }
         (survey, answers)
     }
@@ -235,7 +238,9 @@ impl Locator {
             if is_safe { Vec::new() } else { guests }
         });
         let guests = join_all(guests).await;
-        (health.faults).extend(too_many_guests(guests.iter().flatten()));
+        health
+            .faults
+            .extend(too_many_guests(guests.iter().flatten()));
         health
     }
 

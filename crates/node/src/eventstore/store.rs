@@ -202,7 +202,8 @@ impl Store {
     pub(super) async fn leader(&self) -> Result<Replica, StoreError> {
         let (locator, limit) = (&self.shared.locator, self.timeout / 2);
         match &self.replica {
-            Some(node) => (locator.replica(node, limit))
+            Some(node) => locator
+                .replica(node, limit)
                 .ok_or_else(|| StoreError::failed(node, "it does not run the store")),
             None => locator.leader(limit).await,
         }

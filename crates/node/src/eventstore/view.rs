@@ -71,7 +71,8 @@ impl Answer {
             return Err(self.incompatible(node, reason.to_owned()));
         }
         let is_missing = |(module, function, arity): &Mfa| {
-            (self.missing).contains(&format!("{module}:{function}/{arity}"))
+            self.missing
+                .contains(&format!("{module}:{function}/{arity}"))
         };
         match OPENING.iter().any(is_missing) {
             true => self.check_writing(node),

@@ -62,7 +62,10 @@ impl Resolver<'_> {
         let any_address = || is_guess.then(|| (self.surroundings.own_address)(None))?;
         let host = match (own_address, long) {
             (Some(address), _) => Some(address.to_string()),
-            (None, true) => (own.long.clone()).or_else(|| Some(any_address()?.to_string())),
+            (None, true) => own
+                .long
+                .clone()
+                .or_else(|| Some(any_address()?.to_string())),
             (None, false) => Some(own.short.clone()),
         };
         // Let discovery choose the host later if there is no peer whose name shows the form, or if

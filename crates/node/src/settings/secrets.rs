@@ -84,7 +84,10 @@ impl Resolver<'_> {
         let is_authenticated = self.with_default(&table::AUTHENTICATED_GOSSIP, switch)?;
         let empty = match &gossip.secret {
             _ if !is_authenticated || self.with_default(&table::NO_SECRET, switch)? => None,
-            Some(secret) => (secret.expose().is_empty()).then(|| self.origin(&table::SECRET)),
+            Some(secret) => secret
+                .expose()
+                .is_empty()
+                .then(|| self.origin(&table::SECRET)),
             None => self.sources.empty_variable(table::SECRET.env[0]),
         };
         let problem = Problem::EmptySecret;

@@ -76,7 +76,8 @@ impl Accepted {
         // all names for each datagram.
         if now.abs_diff(self.swept_at) >= 1000 {
             self.swept_at = now;
-            (self.times).retain(|_, last| last.abs_diff(now) <= MAX_CLOCK_SKEW);
+            self.times
+                .retain(|_, last| last.abs_diff(now) <= MAX_CLOCK_SKEW);
         }
         let has_room = self.times.len() < MAX_NAMES;
         let is_new = self.times.get(node).map_or(has_room, |last| time > *last);

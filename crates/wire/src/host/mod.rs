@@ -127,7 +127,7 @@ impl Host {
         let mut survey = Survey {
             name: first_label(name).to_owned(),
             is_far_end: via.is_some(),
-            command: (via.as_ref().map_or(Some(""), Via::shown)).map(str::to_owned),
+            command: via.as_ref().map_or(Some(""), Via::shown).map(str::to_owned),
             ..Survey::default()
         };
         for beam in beams.iter().cloned() {
@@ -180,7 +180,9 @@ impl Host {
     /// nothing, because it may lead back here through NAT.
     fn leads_to_other_machine<N: Network>(&self, plan: &Plan) -> bool {
         if self.via.is_none()
-            && (N::addresses(plan.peer.node.host()).into_iter()).any(is_own_address)
+            && N::addresses(plan.peer.node.host())
+                .into_iter()
+                .any(is_own_address)
         {
             return false;
         }

@@ -140,7 +140,8 @@ impl Survey {
         let lender = lender.transpose()?;
 
         // Second, decide which machine is meant, and find the node if it runs on this host.
-        let searched_port = (given.epmd_port)
+        let searched_port = given
+            .epmd_port
             .or(lender.or(dot).map(|node| node.epmd_port))
             .or(self.unusual_port(&peer, given))
             .unwrap_or(DEFAULT_PORT);

@@ -128,7 +128,9 @@ impl Running {
     }
 
     pub(super) fn has_short_name(&self) -> bool {
-        (self.beam.as_ref()).is_some_and(|beam| beam.flags.has_short_name())
+        self.beam
+            .as_ref()
+            .is_some_and(|beam| beam.flags.has_short_name())
     }
 
     pub(super) fn is_readable(&self) -> bool {

@@ -201,7 +201,10 @@ impl Via {
     }
 
     fn turn(&self) -> Option<MutexGuard<'_, ()>> {
-        (self.0.far_end.relays_by_vm).then(|| self.0.vm.lock().unpoisoned())
+        self.0
+            .far_end
+            .relays_by_vm
+            .then(|| self.0.vm.lock().unpoisoned())
     }
 
     fn take(&self) -> Result<Shell, ViaError> {

@@ -143,7 +143,11 @@ impl Here<'_> {
             stack,
             application_frame,
         );
-        seen.extend((waits_for.iter()).map(|it| format!("it was calling {}", self.shown(it))));
+        seen.extend(
+            waits_for
+                .iter()
+                .map(|it| format!("it was calling {}", self.shown(it))),
+        );
         if chain.len() > 1 || queue.is_none() {
             seen.extend(self.chain(&chain.iter().chain([process]).collect::<Vec<_>>()));
         }

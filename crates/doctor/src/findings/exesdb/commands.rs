@@ -27,7 +27,8 @@ fn render(template: &str, values: &[(&str, &str)]) -> String {
         let (_, value) = values.iter().find(|(key, _)| *key == name)?;
         Some(format!("{value}{rest}"))
     };
-    (code.join(" ").split("<%= "))
+    code.join(" ")
+        .split("<%= ")
         .map(|part| substitute(part).unwrap_or_else(|| part.to_owned()))
         .collect()
 }

@@ -93,7 +93,9 @@ impl Context {
     /// Returns the warning to save the events first, if the cluster runs ExESDB and the report with
     /// the findings `found` fails.
     pub(crate) fn warning(self, found: &[Finding], all: &[Examined]) -> Option<&'static str> {
-        let has_fault = (found.iter()).any(|finding| finding.severity == Severity::Fault);
+        let has_fault = found
+            .iter()
+            .any(|finding| finding.severity == Severity::Fault);
         let is_exesdb = self.expects_exesdb || all.iter().any(shows_exesdb);
         (is_exesdb && (has_fault || self.could_not_look)).then_some(WARNING)
     }
@@ -130,7 +132,9 @@ pub(crate) fn add_precautions(
 /// Returns whether `node` runs ExESDB or its gateway. If the node has not answered, this is guessed
 /// from its name.
 pub(crate) fn shows_exesdb(node: &Examined) -> bool {
-    (node.facts.as_ref()).map_or(is_exesdb_name(&node.node), Facts::runs_exesdb)
+    node.facts
+        .as_ref()
+        .map_or(is_exesdb_name(&node.node), Facts::runs_exesdb)
 }
 
 pub(crate) fn is_exesdb_name(node: &NodeName) -> bool {
@@ -144,7 +148,9 @@ fn has_exports(finding: &Finding) -> bool {
 /// Returns `remedy` without the advice to save the lone replicas.
 #[doc(hidden)]
 pub fn without_precaution(remedy: &str) -> &str {
-    (remedy.split_once(OTHER_ADVICE)).map_or(remedy, |(_, rest)| rest)
+    remedy
+        .split_once(OTHER_ADVICE)
+        .map_or(remedy, |(_, rest)| rest)
 }
 
 /// Removes the advice to save the lone replicas from all remedies, and returns it.
@@ -227,7 +233,8 @@ fn saving(
         return steps.join(". ");
     }
     let run = |command: fn(&NodeName, Option<&str>) -> String| {
-        (lone.iter()).map(move |(node, store)| format!("Run `{}`", command(node, *store)))
+        lone.iter()
+            .map(move |(node, store)| format!("Run `{}`", command(node, *store)))
     };
     steps.push("Stop the applications that write".to_owned());
     steps.extend(run(commands::export_lone));

@@ -51,7 +51,10 @@ fn views(
     // replica inside. It is only cut off and still reports its old leader, which the finding about
     // the partition explains. A replica that names other members is a separate store.
     let parts = Matrix::working(all, services).parts();
-    let largest = (parts.iter().rev()).max_by_key(|it| replicas_in(it, id, all).len());
+    let largest = parts
+        .iter()
+        .rev()
+        .max_by_key(|it| replicas_in(it, id, all).len());
     let is_cut_off = |node: &NodeName, own: &Store| {
         largest.is_some_and(|part| {
             let mut others = replicas_in(part, id, all).into_iter();
@@ -436,7 +439,10 @@ fn add_replacement(
     else {
         return;
     };
-    for (store, side) in (judgements.iter()).filter_map(|(id, it)| Some((id, it.sides.first()?))) {
+    for (store, side) in judgements
+        .iter()
+        .filter_map(|(id, it)| Some((id, it.sides.first()?)))
+    {
         let is_sound = |other: &&NodeName| *other != node && full_disk(other, services).is_none();
         let sound = Vec::from_iter(side.nodes.iter().filter(is_sound));
         let is_possible = side.members.contains(node) && sound.len() * 2 > side.members.len();

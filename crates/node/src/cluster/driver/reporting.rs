@@ -56,7 +56,9 @@ impl Driver {
         }
         let names = Vec::from_iter(strategies.into_iter().map(|strategy| strategy.name));
         let others = self.gossip.as_ref().map(unheard_networks);
-        let networks: String = (others.iter().flatten())
+        let networks: String = others
+            .iter()
+            .flatten()
             .map(|own| {
                 format!(
                     "if they are on the network of {own}, set --multicast-if or \

@@ -334,7 +334,9 @@ impl<'a> Views<'a> {
                 });
                 let known = |node: &NodeName| self.members(node).filter(|list| !list.is_empty());
                 add(StoreFault::MembersDiffer, &|node| {
-                    (known(node).zip(known(leader))).is_some_and(|(own, led)| own != led)
+                    known(node)
+                        .zip(known(leader))
+                        .is_some_and(|(own, led)| own != led)
                 });
             }
             // Do not report the missing leader while a member is starting. That member may soon

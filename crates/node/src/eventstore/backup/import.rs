@@ -63,7 +63,9 @@ pub(super) async fn import(
     progress: impl Fn(u64),
 ) -> Result<(Imported, Conflicts), BackupError> {
     let locator = &store.shared.locator;
-    (store.on_leader(|leader| async move { locator.check_writing(&leader.node) })).await?;
+    store
+        .on_leader(|leader| async move { locator.check_writing(&leader.node) })
+        .await?;
     let (sender, mut batches) = mpsc::channel(1);
     let limit = store.limit();
     let reading = spawn_blocking(move || read_batches(input, select, limit, &sender));

@@ -96,7 +96,9 @@ impl Route {
             host: Some(host).filter(|host| host != node.host()),
             second_host,
             port: plan.peer.port,
-            ports: (plan.peer_port).map_or(PeerAddress::Epmd(plan.epmd_port), PeerAddress::Port),
+            ports: plan
+                .peer_port
+                .map_or(PeerAddress::Epmd(plan.epmd_port), PeerAddress::Port),
             name_match: plan.name_match(),
             tls,
             via,

@@ -31,7 +31,8 @@ struct Node {
 }
 
 fn machine_of(host: &str) -> Option<usize> {
-    (DNS.iter()).position(|names| names.iter().any(|it| is_same(it, host)))
+    DNS.iter()
+        .position(|names| names.iter().any(|it| is_same(it, host)))
 }
 
 fn name_or_alias() -> impl Strategy<Value = String> {
