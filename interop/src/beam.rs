@@ -256,7 +256,7 @@ impl BeamNode {
     /// Evaluates an Elixir expression of one line and returns its value as `inspect/1` shows it.
     ///
     /// # Errors
-    /// When it raises, or does not end within a minute.
+    /// Fails if it raises, or does not end within two minutes.
     pub fn ask(&mut self, expression: &str) -> Result<String, AskError> {
         let silent = || AskError::Silent(format!("{}: {}", self.name, self.output()));
         let answer = self.vm.ask(expression, ASK_LIMIT).ok_or_else(silent)?;
