@@ -145,7 +145,10 @@ impl Recorded {
 
     #[track_caller]
     fn validate(&self, situation: &str) -> String {
-        let output = self.command(&["validate", "a@localhost"]).output().unwrap();
+        let output = self
+            .command(&["validate", "a@localhost", "--expect=2"])
+            .output()
+            .unwrap();
         self.expect_no_marker(&format!("validate, {situation}"));
         String::from_utf8(output.stdout).unwrap()
     }
