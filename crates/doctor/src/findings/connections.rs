@@ -189,8 +189,9 @@ impl<'a> ThisSide<'a> {
     /// Returns whether `node`, which does not answer, may still run behind a partition.
     ///
     /// The result is false if its EPMD has answered, because its host is then reachable. Unless the
-    /// node is known to be a member, the result is also false if its heartbeats arrive, or if a
-    /// discovery strategy dials it: a name in a configuration may never have had a node.
+    /// node is known to be a member, the result is also false if its heartbeats arrive, which shows
+    /// that its host is up, or if a discovery strategy dials it, because a name in a configuration
+    /// may never have had a node.
     fn may_have_lost(&self, node: &Examined) -> bool {
         let (survey, name) = (self.survey, &node.node);
         let is_known =

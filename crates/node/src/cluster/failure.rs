@@ -29,8 +29,8 @@ impl From<&HandshakeError> for RefusalKind {
             HandshakeError::Tls | HandshakeError::NoTls(_) => RefusalKind::Tls,
             HandshakeError::Closed(_) => RefusalKind::Closed,
             HandshakeError::Silent { .. } => RefusalKind::Silent,
-            // The remaining errors are a wrong name, an unknown status, our own challenge sent back
-            // to us, and bytes that are not a handshake.
+            // The remaining errors are a wrong name, an unknown or unexpected status, our own
+            // challenge sent back to us, and bytes that are not a valid handshake.
             _ => RefusalKind::Garbage,
         }
     }

@@ -94,9 +94,11 @@ impl Membership {
                 config.stranger_every.saturating_mul(8),
                 config.stranger_burst,
             ),
-            // Give these look-ups a lower limit of their own, because each series takes about five
-            // attempts. Otherwise a flood of heartbeats would use up the attempts that strangers
-            // with a second heartbeat need, and all guests would dial at the same moments.
+            // A stranger that was heard only once is looked up in EPMD about five times before it
+            // is dialled. So let fewer strangers begin that than `stranger_dials` would allow.
+            // Otherwise a flood of names that are heard once would use up the limit for all
+            // attempts. No dial would be left for a real node whose heartbeats continue, and all
+            // guests, which hear the same flood, would dial at the same moments.
             followed_strangers: Pace::new(
                 config.stranger_every.saturating_mul(8),
                 config.stranger_burst / 4,

@@ -358,8 +358,9 @@ impl Host {
         {
             return true;
         }
-        // Otherwise `erl` has normally added this host's name. But in a container, or after the
-        // host was renamed, the node may have any host name of the same form (short or long).
+        // Otherwise `erl` has normally completed the node's name with this host's name. But in a
+        // container, or after the host was renamed, the name may have another host. So also ask the
+        // node for its name if `host` is not an IP address, and has the same form (short or long).
         address(host).is_none()
             && node.has_short_name() != host.contains('.')
             && match &self.via {

@@ -301,7 +301,8 @@ impl State {
             }
     }
 
-    /// Returns whether the BEAM `peer`, which dials this node, is asked before the decision.
+    /// Returns whether to ask the BEAM `peer`, which is dialling this node, if this node may become
+    /// visible, before that dial is accepted or refused.
     pub(super) fn asks_caller(&self, now: Instant, peer: &NodeName) -> bool {
         // Ask a suspected peer in any phase, unless it is already being asked. Only an answer that
         // covers it ends the suspicion, and this dial may be the only occasion to ask it again.
