@@ -16,8 +16,8 @@ fn filter(ground: &Network, rule: &str) {
     assert!(iptables.args(rule.split(' ')).status().unwrap().success());
 }
 
-/// Starts `shop@node0`, and lets it dial `name` without a pause. libcluster does so if the
-/// heartbeats that it has queued during one dial cause the next ones.
+/// Starts `shop@node0`, and lets it dial `name` without a pause. libcluster behaves so behind the
+/// firewall, because further heartbeats arrive while it waits for a dial.
 fn node_that_dials(ground: &Network, name: &str) -> BeamNode {
     filter(ground, "-p tcp --syn -j DROP");
     let mut node = BeamNode::start(ground.beam("shop", 0)).unwrap();
@@ -28,7 +28,7 @@ fn node_that_dials(ground: &Network, name: &str) -> BeamNode {
     node
 }
 
-/// The node hung in its dial of the hidden node, and refused that name for as long.
+/// The guest used to stay out, because the node refuses the hidden node's name while it dials it.
 #[test]
 #[ignore = "system"]
 fn a_guest_is_listed_while_the_node_dials_its_hidden_node_in_vain() {
@@ -74,7 +74,10 @@ fn a_visible_name_that_is_kept_out_gets_a_warning_whose_ports_let_it_in() {
         assert!(!silence.contains("(--peer"), "{silence}");
         let limit = LONG_LIMIT + Duration::from_secs(30);
         let warning = guest.wait_stderr(limit, |line| line.contains(COLLISION_WARNING));
-        assert!(warning.ends_with("--no-gossip"), "{warning}");
+        assert!(
+            warning.contains("--no-gossip") && !warning.contains("--peer"),
+            "{warning}"
+        );
 
         for after_tcp in warning.split("TCP ").skip(1) {
             let port = after_tcp.split([')', ';']).next().unwrap();

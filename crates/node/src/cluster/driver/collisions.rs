@@ -19,7 +19,7 @@ const FEWEST_NOKS: u32 = 3;
 /// For how long a peer must keep answering `nok` before the warning. A single slow dial of the peer
 /// ends after 7 s, and must not cause one.
 const SHORTEST_TIME: Duration = Duration::from_secs(10);
-/// How many peers are remembered.
+/// With more peers than this, all are forgotten, so that forged names cannot fill the memory.
 const MOST_PEERS: usize = 256;
 
 /// The peers that have answered our last dial with `nok`.
@@ -84,10 +84,12 @@ impl Driver {
             self.epmd_port, self.dist_port
         );
         if self.gossip.is_some() {
-            warning += ", or stop announcing this node with --no-gossip";
+            warning += ". Otherwise stop announcing this node with --no-gossip";
             if !self.has_named {
                 warning += &format!(" --peer {}", quoted(peer.as_str()));
             }
+            warning += "; joining can then take some minutes, because libcluster dials once for \
+                each heartbeat that it has already received";
         }
         warning
     }

@@ -90,11 +90,12 @@ impl HiddenNode {
         HiddenNode { runtime, opened }
     }
 
-    /// Returns the names that a hidden node of this host can have, except its own, in the order in
-    /// which to try them.
+    /// Returns the names `remsh16` to `remsh31` of this host, except that of this hidden node, in
+    /// the order in which to try them.
     pub(super) fn other_names(&self) -> Vec<NodeName> {
         // The order is random, so that guests which start together choose different names. The
         // upper half comes first, because guests register and announce the lowest free numbers.
+        // For that half the key below is `false`, which sorts before `true`.
         let mut numbers = Vec::from_iter(NUMBERS);
         numbers.shuffle(&mut rand::rng());
         numbers.sort_by_key(|number| *number < NUMBERS.start.midpoint(NUMBERS.end));
