@@ -184,6 +184,17 @@ impl Recorded {
         assert!(!self.has_loaded_crypto());
     }
 
+    /// Fills the first node's table of 65,536 atoms, until about `free` are left.
+    fn leave_free_atoms(&mut self, free: u32) {
+        // The first round also loads the modules that filling needs.
+        for free in [10_000, free] {
+            self.nodes[0].value(&format!(
+                "Enum.each(:erlang.system_info(:atom_count)..(65_536 - {free}), \
+                 &:erlang.binary_to_atom(Integer.to_string(&1)))"
+            ));
+        }
+    }
+
     /// Gives the first node another cookie for the second, and a configured gossip secret.
     fn give_secrets_to_first_node(&mut self) {
         self.nodes[0].value(&format!("Node.set_cookie(:b@localhost, :{PAIR_COOKIE:?})"));
@@ -333,13 +344,25 @@ fn a_node_with_few_free_atoms_does_not_load_crypto() {
             // The first run creates the atoms of our other questions.
             ground.doctor("many free atoms");
             ground.unload_crypto();
-            for free in [10_000, 1_500] {
-                ground.nodes[0].value(&format!(
-                    "Enum.each(:erlang.system_info(:atom_count)..(65_536 - {free}), \
-                     &:erlang.binary_to_atom(Integer.to_string(&1)))"
-                ));
-            }
+            ground.leave_free_atoms(1_500);
             ground.expect_unknown("too few free atoms");
+        });
+    });
+}
+
+/// The doctor's other questions load modules, which need the remaining atoms.
+#[test]
+fn a_node_with_few_free_atoms_does_not_get_those_of_the_script() {
+    on_ground(Otp::chosen(), |otp| {
+        with_two_nodes(otp, "+t 65536", |mut ground| {
+            let has_atom = "is_atom(String.to_existing_atom(\"configured_gossip\"))";
+            assert!(ground.nodes[0].ask(has_atom).is_err());
+            ground.leave_free_atoms(1_900);
+            let unexamined = seen(&ground.doctor("first visit").0, "node-unexamined");
+            assert!(unexamined.contains("too few free atoms"), "{unexamined}");
+            assert!(ground.nodes[0].ask(has_atom).is_err());
+            assert_eq!(ground.nodes[0].value("1 + 1"), "2");
+            assert_eq!(ground.nodes[1].value(has_atom), "true");
         });
     });
 }

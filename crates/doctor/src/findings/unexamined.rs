@@ -39,7 +39,7 @@ pub(super) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
             }
             Cause::NoCrypto => finding.remedy(
                 "compare these values on the nodes themselves. To let the doctor do that, include \
-                 the application crypto in their next release",
+                 the application crypto and the OpenSSL library in their next release",
             ),
             Cause::NoAtoms => finding.remedy(
                 "compare these values on the nodes themselves. To let the doctor do that, give \

@@ -101,13 +101,6 @@ impl<'a> Peer<'a> {
         Peer { limit, ..self }
     }
 
-    /// Returns a copy that belongs to no group of `Questions`, so that a missing answer does not
-    /// make the group's result unknown. The caller must handle a missing answer itself.
-    pub(super) fn may_be_silent(self) -> Peer<'a> {
-        let missed = None;
-        Peer { missed, ..self }
-    }
-
     /// Returns the time limit for an answer.
     pub(super) fn limit(self) -> Duration {
         self.limit

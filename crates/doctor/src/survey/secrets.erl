@@ -12,8 +12,9 @@
 % The script catches every error, because a stack trace has the arguments of calls. It has no funs
 % and no bit syntax, because evaluating those loads modules, and the code server may hang.
 [try
+     % Proven is the cookie that the visitor has proven in its handshake. Fail if the node has no
+     % cookie any more, because everybody could derive a key from the atom nocookie.
      Proven = erlang:get_cookie(Visitor),
-     % A key from this atom would be known to everybody.
      true = Proven =/= nocookie,
 
      Found = case Question of
@@ -29,8 +30,9 @@
                  Text -> {secret, Text}
              end;
          {running_gossip, Pid} ->
-             % Gossip's meta begins with the address and the port. Its secret comes later, and
-             % AuthenticatedGossip's meta is a map with the key.
+             % Take only the first two elements of Gossip's meta, the address and the port in use,
+             % because another element is the secret. Take nothing of AuthenticatedGossip's meta,
+             % which is a map with the key.
              case sys:get_state(Pid) of
                  #{config := Config, meta := Meta} when tuple_size(Meta) >= 2 ->
                      {gossip, Config, {element(1, Meta), element(2, Meta)}};
@@ -51,7 +53,7 @@
 
      % Of a strategy's options, only those that the doctor compares leave the node.
      {Kind, Value} = case Found of
-         {gossip, Given, InUse} ->
+         {gossip, Given, AddressAndPort} ->
              Keys = [secret, port, if_addr, multicast_addr, broadcast_only, max_clock_skew],
              Pairs = if
                  is_list(Given) -> Given;
@@ -59,7 +61,7 @@
                  true -> []
              end,
              Options = [Pair || Key <- Keys, {_, _} = Pair <- [lists:keyfind(Key, 1, Pairs)]],
-             State = #{config => Options, meta => InUse},
+             State = #{config => Options, meta => AddressAndPort},
              case lists:keyfind(secret, 1, Options) of
                  {secret, Secret} when Secret =/= nil -> {secret, State};
                  _ -> {public, State}

@@ -80,9 +80,15 @@ async fn ask(peer: Peer<'_>, questions: Vec<Term>) -> Vec<Result<Term, Cause>> {
         .bind("Info", Term::Binary(sealed::INFO.into()))
         .bind("Nonce", Term::Binary(sealed::NONCE.to_vec().into()))
         .bind("CryptoAtoms", CRYPTO_ATOMS);
+    // Create the script's own atoms only if `CRYPTO_ATOMS` stay free. The doctor's other questions
+    // run at the same time, and make the node load modules whose atoms no check counts.
+    let script = script.leaving_atoms(CRYPTO_ATOMS);
     // Run the script outside the caller's group of `Questions`. Our result reports a timeout by
     // itself, so the timeout need not discard the other answers of that group.
-    let cause = match peer.may_be_silent().run::<Vec<Term>>(script).await {
+    let cause = match script
+        .run::<Vec<Term>>(runtime, peer.node(), peer.limit())
+        .await
+    {
         Ok(answers) if answers.len() == count => {
             let cookie = runtime.cookie();
             return answers.iter().map(|answer| open(answer, &cookie)).collect();

@@ -116,7 +116,7 @@ impl Script {
 
     /// Does the same as `checking_atoms`, but requires room for `reserve` atoms in addition to
     /// those of the script.
-    pub(crate) fn leaving_atoms(self, reserve: i64) -> Script {
+    pub fn leaving_atoms(self, reserve: i64) -> Script {
         let arguments = Term::list(self.clone().arguments());
         let encoded = arguments.to_external().ok();
         let encoded = encoded.filter(|encoded| encoded.len() <= LARGEST_CHECKED);
