@@ -10,7 +10,6 @@ use tokio::time::timeout;
 use super::handshake_io::{HandshakeFailure, Wire, WireError};
 use super::stream::Stream;
 use super::table::{AttemptId, DialVerdict, ReachVerdict};
-use super::visit::IfAlive;
 use crate::NodeName;
 use crate::dist::{Connected, HandshakeError, InitiateProgress, Initiator, Local};
 use crate::epmd::{self, LookupError, NodeEntry};
@@ -34,6 +33,16 @@ pub enum PeerAddress {
     Port(u16),
     /// There is no EPMD, and no port was given.
     Unknown,
+}
+
+/// What to do if the peer has a connection under our name.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum IfAlive {
+    /// Give up this name, because the connection may belong to another visit or guest.
+    GiveUp,
+    /// Replace the connection. It is assumed to be an earlier one of ours, whose loss the peer has
+    /// not noticed.
+    Replace,
 }
 
 /// The error returned when connecting to a peer fails.

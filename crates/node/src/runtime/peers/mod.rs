@@ -31,6 +31,7 @@ pub(crate) use ask_name::{ask_name, ask_name_by};
 pub(super) use challenges::Challenges;
 pub(super) use connection::Connection;
 pub use connection::{DownReason, PeerInfo};
+pub(crate) use dial::IfAlive;
 pub use dial::{DialError, PeerAddress};
 pub use dial::{ask_epmd, connect_tcp, host_addresses, reach, resolve};
 pub use handshake_io::HandshakeFailure;
@@ -42,6 +43,6 @@ pub use table::ConnectionTable;
 #[cfg(test)]
 pub(crate) use table::{AcceptVerdict, AttemptId, DialVerdict, ReachVerdict, UpVerdict};
 pub use visit::VisitSettings;
-pub(crate) use visit::{IfAlive, lasting_host};
+pub(crate) use visit::lasting_host;
 pub(crate) use visit_name::Claim;
 pub(crate) use visited::Visited;

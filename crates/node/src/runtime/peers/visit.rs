@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 use tokio::sync::mpsc::UnboundedReceiver;
 
 use super::challenges::Challenges;
-use super::dial::{DialError, PeerAddress, shake};
+use super::dial::{DialError, IfAlive, PeerAddress, shake};
 use super::handshake_io::{HandshakeFailure, Wire};
 use super::route::Route;
 use super::stream::Stream;
@@ -253,16 +253,6 @@ pub(crate) fn lasting_host(peer: &NodeName) -> &'static str {
 /// Returns a number that distinguishes a visit from earlier ones with the same name.
 fn new_creation() -> u32 {
     rand::random_range(4..=u32::MAX)
-}
-
-/// What to do if the peer has a connection under our name.
-#[derive(Clone, Copy, PartialEq)]
-pub(crate) enum IfAlive {
-    /// Give up this name, because the connection may belong to another visit or guest.
-    GiveUp,
-    /// Replace the connection. It is assumed to be an earlier one of ours, whose loss the peer has
-    /// not noticed.
-    Replace,
 }
 
 struct Visit<'a> {
