@@ -558,7 +558,7 @@ mod tests {
         assert_eq!(count_chains(["a", "b", "c"].map(to_silent)), 1);
     }
 
-    /// It was chosen because its pid is the lowest, and the kill halted the node.
+    /// `application_controller` used to be chosen if its pid came first, and that halted the node.
     #[test]
     fn the_application_controller_is_never_killed() {
         for at in [0, 1] {

@@ -24,10 +24,10 @@ impl Here<'_> {
         };
         let recovery = match to_kill {
             Some(process) => format!(
-                "Killing one of these processes ends the deadlock, at a risk. Processes that are \
-                 linked to it die, and the callers that wait for it exit, too. Too many restarts \
-                 then stop their supervisor with all its children, or halt the node. A restart can \
-                 also bring the deadlock back. To recover now all the same, kill this process: {}",
+                "Killing the process in the command below ends the deadlock, at a risk. Processes \
+                 that are linked to it die, and the callers that wait for it exit, too. Too many \
+                 restarts then stop their supervisor with all its children, or halt the node. A \
+                 restart can also bring the deadlock back. To recover now all the same, run {}",
                 self.apply("exit", process, ", kill")
             ),
             None => "Killing any of these processes could stop a supervision tree".to_owned(),
