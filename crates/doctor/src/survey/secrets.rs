@@ -80,8 +80,9 @@ async fn ask(peer: Peer<'_>, questions: Vec<Term>) -> Vec<Result<Term, Cause>> {
         .bind("Info", Term::Binary(sealed::INFO.into()))
         .bind("Nonce", Term::Binary(sealed::NONCE.to_vec().into()))
         .bind("CryptoAtoms", CRYPTO_ATOMS);
-    // Create the script's own atoms only if `CRYPTO_ATOMS` stay free. The doctor's other questions
-    // run at the same time, and make the node load modules whose atoms no check counts.
+    // Let the node decode the script only if `CRYPTO_ATOMS` atoms stay free afterwards. The
+    // doctor's other questions run at the same time, and make the node load modules whose atoms no
+    // check counts.
     let script = script.leaving_atoms(CRYPTO_ATOMS);
     // Run the script outside the caller's group of `Questions`. Our result reports a timeout by
     // itself, so the timeout need not discard the other answers of that group.

@@ -94,8 +94,8 @@ impl HiddenNode {
     /// the order in which to try them.
     pub(super) fn other_names(&self) -> Vec<NodeName> {
         // The order is random, so that guests which start together choose different names. The
-        // upper half comes first, because guests register and announce the lowest free numbers.
-        // For that half the key below is `false`, which sorts before `true`.
+        // upper half comes first, because guests register and announce the lowest free numbers,
+        // which peers may be dialling. The key below is `false`, and so lower, for the upper half.
         let mut numbers = Vec::from_iter(NUMBERS);
         numbers.shuffle(&mut rand::rng());
         numbers.sort_by_key(|number| *number < NUMBERS.start.midpoint(NUMBERS.end));
