@@ -146,6 +146,22 @@ defmodule Beamlink.ClusterTest do
     hears(b, "out", Enum.to_list(1..150))
   end
 
+  test "only the connections to other nodes than the parent get a user timeout" do
+    [{a, _}, {b, node_b}] = [peer(:timeout_a), peer(:timeout_b)]
+    true = on(a, Node, :connect, [node_b])
+    start(a, R)
+    option = [on(a, Server, :node, [R]), [{:raw, 6, 18, 4}]]
+
+    seconds = fn peer ->
+      {:ok, [{:raw, _, _, <<millis::native-32>>}]} = on(peer, :net_kernel, :getopts, option)
+      div(millis, 1000)
+    end
+
+    knows(b, hd(option))
+    until(fn -> seconds.(b) == 2 * 60 + 600 end)
+    assert seconds.(a) == 0
+  end
+
   test "the connection survives servers that block all threads" do
     {peer, _} = peer(:blocked, ~w(-kernel net_ticktime 4))
     start(peer, R, env: [{"TOKIO_WORKER_THREADS", "1"}])

@@ -322,9 +322,14 @@ impl BeamNode {
     }
 
     /// Sends SIGTERM, and kills it if it still runs after `limit`, as `docker stop` does.
-    pub fn terminate(mut self, limit: Duration) {
+    pub fn terminate(self, limit: Duration) {
+        self.stops_at_sigterm(limit);
+    }
+
+    /// Does what [`BeamNode::terminate`] does, and returns whether the node has stopped by itself.
+    pub fn stops_at_sigterm(mut self, limit: Duration) -> bool {
         child::signal(self.vm.pid(), "TERM");
-        self.vm.wait(limit);
+        self.vm.wait(limit).is_some()
     }
 
     /// Stops its process (SIGSTOP).

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use interop::BeamNode;
 
-use crate::harness::{ENCRYPTED, LONG_LIMIT, Network, lists, on_ground, ready};
+use crate::harness::{ENCRYPTED, Gossip, LONG_LIMIT, Network, lists, on_ground, ready};
 
 const COLLISION_WARNING: &str = "seems to be dialling this host without getting through";
 
@@ -85,5 +85,40 @@ fn a_visible_name_that_is_kept_out_gets_a_warning_whose_ports_let_it_in() {
         }
         lists(&mut node, name, LONG_LIMIT);
         assert_eq!(guest.stderr().matches(COLLISION_WARNING).count(), 1);
+    });
+}
+
+/// Records when heartbeats announce `ingest@rust0`, in seconds, the newest first.
+const RECORD_HEARTBEATS: &str = "Agent.start(fn -> [] end, name: :heard); spawn(fn -> \
+    {:ok, socket} = :gen_udp.open(45892, [:binary, active: false]); \
+    for _ <- 1..1000, {:ok, {_, _, \"heartbeat::\" <> term}} = :gen_udp.recv(socket, 0), \
+    :erlang.binary_to_term(term)[:node] == :ingest@rust0, \
+    do: Agent.update(:heard, &[System.monotonic_time(:second) | &1]) end)";
+
+/// Each heartbeat costs a refusing node 7 s, so at the usual rate its Gossip fell further behind.
+#[test]
+#[ignore = "system"]
+fn a_guest_that_is_kept_out_announces_itself_rarely_until_it_is_connected() {
+    on_ground(Network::new(&["node0", "rust0"]), |ground| {
+        let name = "ingest@rust0";
+        let mut node = node_that_dials(&ground, name);
+        node.value(RECORD_HEARTBEATS);
+        let plain = Gossip {
+            secret: None,
+            ..ENCRYPTED
+        };
+        let options = ground.beamlink(1).env("BEAMLINK_NAME", name);
+        let _guest = ready(plain.of_beamlink(options.args(&["--peer", "shop@node0"])));
+        let last_pause_is = |range: &str| {
+            format!(
+                "match?([last, before | _] when (last - before) in {range}, \
+                 Agent.get(:heard, & &1))"
+            )
+        };
+        node.wait_until(&last_pause_is("29..45"), "true", 3 * LONG_LIMIT);
+
+        filter(&ground, "-j ACCEPT");
+        lists(&mut node, name, LONG_LIMIT);
+        node.wait_until(&last_pause_is("0..10"), "true", Duration::from_secs(25));
     });
 }

@@ -19,3 +19,4 @@ mod program;
 mod refusals;
 mod returns;
 mod terms;
+mod user_timeout;

@@ -37,6 +37,11 @@ pub(super) const REST: Duration = Duration::from_millis(100);
 /// heartbeat, and sends no heartbeat of its own meanwhile.
 const LONGER_THAN_A_DIAL: Duration = Duration::from_secs(8);
 
+/// The minimum pause between two heartbeats that announce this node, while a peer keeps it out with
+/// `nok`. That peer dials for 7 s after each of them, so at the usual rate its Gossip would fall
+/// ever further behind. The heartbeats do not stop, because other members may need them to find us.
+const WHILE_KEPT_OUT: Duration = Duration::from_secs(30);
+
 /// What is wrong if another host gossips under our name.
 pub(super) const OUR_NAME: &str = "another node gossips under our name; rename one of the two";
 
@@ -101,7 +106,7 @@ pub(crate) struct Heartbeats {
     pub(crate) also_at: Vec<Ipv4Addr>,
     pub(crate) traffic: Arc<Traffic>,
     pub(crate) is_authenticated: bool,
-    /// The node's runtime, from which the current cookie is read.
+    /// The node's runtime, which knows the current cookie and whether a peer keeps this node out.
     pub(crate) runtime: Runtime,
     /// Where the cookie and the secret came from.
     pub(crate) origins: Origins,
@@ -132,6 +137,7 @@ impl Strategy for Heartbeats {
             traffic: self.traffic,
             reporter,
             hidden_node_named_at: None,
+            own_named_at: None,
         };
         exchange.run(presence).await;
     }
@@ -158,6 +164,8 @@ struct Exchange {
     /// When we last sent a heartbeat that announced our temporary hidden node. It is reset to
     /// `None` when a heartbeat of a cluster member arrives.
     hidden_node_named_at: Option<Instant>,
+    /// When we last sent a heartbeat that announced this node under its own name.
+    own_named_at: Option<Instant>,
 }
 
 impl Exchange {
@@ -208,17 +216,18 @@ impl Exchange {
     }
 
     /// Returns the name to announce in the next heartbeat, which BEAMs will dial. Returns `None` if
-    /// there is no name to announce, or if it is that of the temporary hidden node and was
-    /// announced too recently.
+    /// there is no name to announce, or if that name was announced too recently.
     fn choose_name(&mut self) -> Option<NodeName> {
         let name = self.presence.name.clone()?;
-        if name != *self.reporter.own_name() {
-            let is_recent = |named_at: Instant| named_at.elapsed() < LONGER_THAN_A_DIAL;
-            if self.hidden_node_named_at.is_some_and(is_recent) {
-                return None;
-            }
-            self.hidden_node_named_at = Some(Instant::now());
+        let (named_at, pause) = match name == *self.reporter.own_name() {
+            true if self.runtime.is_kept_out() => (&mut self.own_named_at, WHILE_KEPT_OUT),
+            true => (&mut self.own_named_at, Duration::ZERO),
+            false => (&mut self.hidden_node_named_at, LONGER_THAN_A_DIAL),
+        };
+        if named_at.is_some_and(|named_at| named_at.elapsed() < pause) {
+            return None;
         }
+        *named_at = Some(Instant::now());
         Some(name)
     }
 

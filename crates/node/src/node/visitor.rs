@@ -8,17 +8,13 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use tokio::net::TcpStream;
 use tokio::sync::mpsc::UnboundedReceiver;
-use tokio::task::JoinHandle;
 
-use crate::dist::Flags;
-use crate::otp::gen_server;
 use crate::runtime::{
-    Claim, ConnectError, DialError, DownReason, FindRoute, IfAlive, Item, PeerAddress, PeerEvent,
-    Route, Runtime, Visited,
+    Claim, ConnectError, DialError, DownReason, FindRoute, IfAlive, PeerAddress, PeerEvent, Route,
+    Runtime, Visited,
 };
-use crate::term::Term;
 use crate::tls::Tls;
-use crate::{Cookie, NodeName, otp, task};
+use crate::{Cookie, NodeName, otp};
 
 /// A connection to one node, for calling it. [`connect`](crate::connect) returns it.
 ///
@@ -49,7 +45,6 @@ struct Shared {
     runtime: Runtime,
     visited: Arc<Visited>,
     functions: otp::Functions,
-    ticktime: JoinHandle<()>,
 }
 
 /// The time limit of a call, unless the caller sets another.
@@ -186,7 +181,6 @@ impl Visitor {
         }
         let visited = Arc::new(Visited::new(&runtime, events, route));
         let shared = Shared {
-            ticktime: task::spawn(follow_ticktime(runtime.clone(), visited.clone())),
             visited,
             runtime,
             functions,
@@ -268,37 +262,8 @@ impl Visitor {
     }
 }
 
-/// Raises the connection's tick time to the peer's `net_ticktime`, if that is longer than ours. It
-/// first asks after two seconds, so that short visits make no such call, and then every minute,
-/// because the value can change. It calls `net_kernel` directly, which unlike an rpc starts no
-/// process on the peer.
-async fn follow_ticktime(runtime: Runtime, visited: Arc<Visited>) {
-    tokio::time::sleep(Duration::from_secs(2)).await;
-    loop {
-        let peer = visited.peer.get();
-        // Ask only a peer with the `SPAWN` flag. Nodes written in C or Java lack it, and would pass
-        // the request to their application code.
-        let is_beam = runtime.is_connected(peer) && runtime.peer_can(peer.atom(), Flags::SPAWN);
-        if is_beam && let Some(ticktime) = ask_ticktime(&runtime, peer).await {
-            runtime.adopt_ticktime(peer, ticktime);
-        }
-        tokio::time::sleep(Duration::from_secs(60)).await;
-    }
-}
-
-async fn ask_ticktime(runtime: &Runtime, peer: &NodeName) -> Option<Duration> {
-    let (server, request) = (Item::from(("net_kernel", peer)), Term::atom("ticktime"));
-    let answer = gen_server::call(runtime, server, &request, Duration::MAX).await;
-    let answer = answer.ok()?.term().ok()?;
-    // The answer is `Milliseconds` or `{ongoing_change_to, Milliseconds}`.
-    let millis = answer.as_tuple().and_then(<[Term]>::last);
-    let millis = u32::try_from(millis.unwrap_or(&answer).as_int()?).ok()?;
-    Some(Duration::from_millis(millis.into()))
-}
-
 impl Drop for Shared {
     fn drop(&mut self) {
-        self.ticktime.abort();
         self.runtime.stop();
     }
 }

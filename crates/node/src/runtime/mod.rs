@@ -33,7 +33,7 @@ use std::time::{Duration, Instant};
 
 use foldhash::HashMap;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
-use tokio::sync::watch;
+use tokio::sync::{SetOnce, watch};
 
 #[doc(hidden)]
 pub use connect_error::ConnectError;
@@ -68,7 +68,7 @@ use crate::throttle::log_throttled;
 use crate::tls::Tls;
 use crate::{Cookie, NodeName};
 use cookies::Cookies;
-use peers::{Challenges, Connection, ticker};
+use peers::{Challenges, Connection, Noks, UserTimeouts, ticker};
 use processes::{Budget, Entry, Handles, Lifecycle, Names, shrink};
 use reconnect::Reconnector;
 use shared::Shared;
@@ -151,6 +151,7 @@ struct Core {
     names: RwLock<Names>,
     peers: RwLock<HashMap<Atom, Arc<Connection>>>,
     table: Mutex<ConnectionTable>,
+    noks: Mutex<Noks>,
     /// Locked while a connection begins or ends, so that all processes notice these changes in the same order.
     changes: Mutex<Stopped>,
     common: Arc<Common>,
@@ -165,8 +166,10 @@ struct Core {
     lifecycle: Lifecycle,
     /// See [`Runtime::set_default_leader`].
     leader: OnceLock<Pid>,
-    /// Whether the thread of [`Runtime::tick_while_blocked`] was started.
-    has_watchdog: AtomicBool,
+    /// Set once the thread of [`Runtime::tick_while_blocked`] was started.
+    has_watchdog: SetOnce<()>,
+    /// See [`Runtime::set_user_timeouts`].
+    user_timeouts: OnceLock<UserTimeouts>,
     caller: OnceLock<Arc<Entry>>,
     events: UnboundedSender<PeerEvent>,
     started: Instant,
@@ -244,6 +247,7 @@ impl Runtime {
             names: RwLock::default(),
             peers: RwLock::default(),
             table: Mutex::new(ConnectionTable::new(settings.name.clone())),
+            noks: Mutex::default(),
             changes: Mutex::default(),
             common,
             spawner: OnceLock::new(),
@@ -255,7 +259,8 @@ impl Runtime {
             shared: Shared::default(),
             lifecycle: Lifecycle::default(),
             leader: OnceLock::new(),
-            has_watchdog: AtomicBool::new(false),
+            has_watchdog: SetOnce::new(),
+            user_timeouts: OnceLock::new(),
             caller: OnceLock::new(),
             events,
             started: Instant::now(),

@@ -84,12 +84,11 @@ impl Driver {
             self.epmd_port, self.dist_port
         );
         if self.gossip.is_some() {
-            warning += ". Otherwise stop announcing this node with --no-gossip";
+            warning += ". Until then this node announces itself only every 30 s, so that its own \
+                dials get a turn. To stop announcing it, use --no-gossip";
             if !self.has_named {
                 warning += &format!(" --peer {}", quoted(peer.as_str()));
             }
-            warning += "; joining can then take some minutes, because libcluster dials once for \
-                each heartbeat that it has already received";
         }
         warning
     }

@@ -128,6 +128,9 @@ impl NodeBuilder {
         if !self.busy_wait {
             runtime.forbid_busy_wait();
         }
+        // Set no user timeout on the connection to the parent. The parent runs on this host and
+        // supervises the program, which would exit if it lost that connection.
+        runtime.set_user_timeouts(self.parent.as_ref().map(|parent| parent.node.clone()));
         #[cfg(feature = "tls")]
         if let Some(tls) = &self.tls {
             runtime.use_tls(tls.clone());

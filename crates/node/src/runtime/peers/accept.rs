@@ -242,6 +242,7 @@ async fn accept<'a>(
         let replies = match machine.receive(&message)? {
             AcceptProgress::Decide(hello) => {
                 peer_flags = hello.flags;
+                runtime.forget_nok(&hello.name);
                 machine.set_cookie(runtime.cookie_for(&hello.name));
                 let verdict = runtime.table().accept(&hello.name);
                 let (decision, id) = match verdict {

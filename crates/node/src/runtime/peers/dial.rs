@@ -138,7 +138,14 @@ impl Runtime {
     /// # Errors
     /// See [`DialError`].
     pub async fn dial(&self, peer: &NodeName, address: PeerAddress) -> Result<(), DialError> {
-        self.dial_with(peer, address, IfAlive::Replace).await
+        let dialled = self.dial_with(peer, address, IfAlive::Replace).await;
+        match &dialled {
+            Err(error) if error.is_nok() => self.note_nok(peer),
+            // Keep an earlier `nok`, because another attempt is under way, or has succeeded.
+            Err(DialError::AlreadyConnected { .. }) => {}
+            _ => self.forget_nok(peer),
+        }
+        dialled
     }
 
     /// Does what [`Runtime::dial`] does. With [`IfAlive::GiveUp`], it returns
@@ -259,13 +266,9 @@ impl Runtime {
         peer: &NodeName,
         address: PeerAddress,
     ) -> Result<Vec<SocketAddr>, DialError> {
-        look_up(
-            peer,
-            &self.host_of(peer),
-            address,
-            self.settings().setup_time,
-        )
-        .await
+        let limit = self.settings().setup_time;
+        let found = look_up(peer, &self.host_of(peer), address, limit).await;
+        found.inspect_err(|_| self.forget_nok(peer))
     }
 
     /// Returns whether EPMD says that `peer` is not a BEAM, as for a C or Java node.

@@ -66,6 +66,8 @@ impl Runtime {
         ));
         self.peer_up(&connection);
         drop(stopped);
+        self.forget_nok(&connection.info().name);
+        self.start_user_timeout(&connection);
         let writer = connection.clone();
         let writer = task::spawn(async move {
             if let Err(error) = writer.write_all().await {

@@ -46,13 +46,6 @@ impl Runtime {
         self.uptime().saturating_sub(last)
     }
 
-    /// Waits for `peer` as long as its own `net_ticktime` allows, if that is longer than ours.
-    pub(crate) fn adopt_ticktime(&self, peer: &NodeName, ticktime: Duration) {
-        if let Some(connection) = self.connection(peer.atom()) {
-            connection.set_ticktime(ticktime.max(self.settings().net_ticktime));
-        }
-    }
-
     /// Ends a connection whose keys are almost used up. The membership connects it again.
     fn renew(&self, renewals: &mut Renewals) {
         if self.is_visit() {
@@ -81,7 +74,7 @@ impl Runtime {
         let gap = self.since_tick();
         // If this timer was blocked, do not close silent connections in this round. The readers
         // were blocked too, so the ticks of the peers may still be unread.
-        let was_blocked = gap > BLOCKED && self.0.has_watchdog.load(Ordering::Relaxed);
+        let was_blocked = gap > BLOCKED && self.0.has_watchdog.initialized();
         let gap = u64::try_from(gap.as_micros()).unwrap_or(u64::MAX);
         let counters = self.counters();
         counters.longest_gap.fetch_max(gap, Ordering::Relaxed);

@@ -204,6 +204,7 @@ impl Runtime {
         // Turn off busy waiting. A visit often waits for a single answer, and then it costs more
         // than it gains.
         runtime.forbid_busy_wait();
+        runtime.set_user_timeouts(None);
         let _ = runtime.0.claim.set(claim);
         (runtime, events)
     }

@@ -3,7 +3,6 @@
 //! It writes the ticks and the queued frames, for ten minutes at most. Only a node that exports
 //! functions or runs servers has it.
 
-use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::Duration;
 
@@ -20,7 +19,7 @@ pub(super) const BLOCKED: Duration = Duration::from_millis(500);
 /// The number of checks in a row after which a warning is logged.
 const WARNED_AFTER: u32 = 8;
 /// A program that is blocked for longer is stuck, and its peers must notice that.
-const STUCK: Duration = Duration::from_secs(600);
+pub(super) const STUCK: Duration = Duration::from_secs(600);
 
 impl Runtime {
     /// Starts the thread, unless it runs. It exits when the runtime stops.
@@ -28,7 +27,7 @@ impl Runtime {
         let Ok(tokio) = Handle::try_current() else {
             return;
         };
-        if self.0.has_watchdog.swap(true, Ordering::Relaxed) {
+        if self.0.has_watchdog.set(()).is_err() {
             return;
         }
         let runtime = self.downgrade();

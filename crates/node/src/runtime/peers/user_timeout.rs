@@ -1,0 +1,230 @@
+//! Makes a BEAM drop its connection to this hidden node once this node is lost or frozen.
+//!
+//! OTP blocks in its tick to a hidden peer whose socket is full, and so never notices that the peer
+//! is silent. Senders are then suspended, and the BEAM cannot stop. So we set TCP's *user timeout*
+//! on the BEAM's end: its kernel closes the socket if data waits for that long without any
+//! progress. OTP's option `send_timeout` would also close living connections on slow links.
+//!
+//! All requests here are calls to servers that every BEAM runs, so they start no process there.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::time::sleep;
+
+use super::connection::Connection;
+use super::watchdog::STUCK;
+use crate::dist::Flags;
+use crate::runtime::{CallEnd, Caller as _, Item, Runtime};
+use crate::term::{Pid, Reference, Term};
+use crate::{NodeName, task};
+
+/// How old a connection is at the first request, so that a short command makes none.
+const FIRST_REQUEST: Duration = Duration::from_secs(2);
+/// How often the peer is asked for its `net_ticktime`, which can change while it runs.
+const POLL: Duration = Duration::from_secs(60);
+
+/// The level and the number of the socket option on Linux. Other systems give that number another
+/// meaning.
+const IPPROTO_TCP: i64 = 6;
+const TCP_USER_TIMEOUT: i64 = 18;
+
+/// Which connections of a hidden node get a user timeout.
+#[derive(Debug)]
+pub(in crate::runtime) struct UserTimeouts {
+    /// The one peer whose connection gets none.
+    except: Option<NodeName>,
+}
+
+impl Runtime {
+    /// Sets a user timeout on each connection that comes up from now on while this node is hidden,
+    /// but not on that to `except`. Only the first call has an effect.
+    pub(crate) fn set_user_timeouts(&self, except: Option<NodeName>) {
+        let _ = self.0.user_timeouts.set(UserTimeouts { except });
+    }
+
+    /// Spawns the task that maintains the user timeout of a new `connection`, if it gets one.
+    pub(super) fn start_user_timeout(&self, connection: &Arc<Connection>) {
+        let (info, wanted) = (connection.info(), self.0.user_timeouts.get());
+        let is_wanted = wanted.is_some_and(|wanted| wanted.except.as_ref() != Some(&info.name));
+        // Ask only a peer with the `SPAWN` flag. Nodes written in C or Java lack it, and would pass
+        // the request to their application code.
+        if !(is_wanted && self.is_hidden() && info.hidden && connection.has(Flags::SPAWN)) {
+            return;
+        }
+        let (runtime, connection) = (self.clone(), connection.clone());
+        task::spawn(async move {
+            let (sender, ticktime) = watch::channel(None);
+            let maintain = async {
+                tokio::join!(
+                    runtime.follow_ticktime(&connection, sender),
+                    runtime.update_user_timeout(&connection, ticktime),
+                )
+            };
+            tokio::select! {
+                _ = connection.closed() => {}
+                _ = maintain => {}
+            }
+        });
+    }
+
+    /// Asks the peer for its `net_ticktime` regularly, and sends each answer to `sender`. A visit
+    /// also adopts the value, because it has no setting for the tick time.
+    async fn follow_ticktime(
+        &self,
+        connection: &Connection,
+        sender: watch::Sender<Option<Duration>>,
+    ) {
+        sleep(FIRST_REQUEST).await;
+        loop {
+            let request = Term::atom("ticktime");
+            let answer = self.call_peer(connection, "net_kernel", request).await;
+            if let Some(ticktime) = answer.as_ref().and_then(read_ticktime) {
+                if self.is_visit() {
+                    connection.set_ticktime(ticktime.max(self.settings().net_ticktime));
+                }
+                sender.send_replace(Some(ticktime));
+            }
+            sleep(POLL).await;
+        }
+    }
+
+    /// Sets the user timeout, and again whenever its value changes. Returns `None` as soon as it
+    /// knows that the peer does not run on Linux.
+    async fn update_user_timeout(
+        &self,
+        connection: &Connection,
+        mut ticktime: watch::Receiver<Option<Duration>>,
+    ) -> Option<()> {
+        // Wait for the first tick time before any other request, because only a BEAM tells it.
+        ticktime.changed().await.ok()?;
+        self.is_on_linux(connection).await.then_some(())?;
+        let mut current = None;
+        loop {
+            let has_watchdog = self.0.has_watchdog.initialized();
+            let value = option_value((*ticktime.borrow_and_update())?, has_watchdog);
+            if current.replace(value) != Some(value) {
+                let request = setopts(self.name(), value);
+                // Ignore the answer. If the peer refuses the option, the connection works as
+                // before.
+                self.call_peer(connection, "net_kernel", request).await;
+            }
+            tokio::select! {
+                changed = ticktime.changed() => changed.ok()?,
+                _ = self.0.has_watchdog.wait(), if !has_watchdog => {}
+            }
+        }
+    }
+
+    /// Returns whether the peer runs on Linux. It asks as `rpc:block_call/4` does, which runs the
+    /// function inside the server `rex`. Reading a socket option that only Linux has would be
+    /// simpler, but on OTP 25 an unknown option crashes a TLS connection.
+    async fn is_on_linux(&self, connection: &Connection) -> bool {
+        let request = Term::tuple([
+            Term::atom("block_call"),
+            Term::atom("erlang"),
+            Term::atom("system_info"),
+            Term::list([Term::atom("os_type")]),
+            Term::Pid(self.pid().clone()),
+        ]);
+        let linux = Term::tuple(["unix", "linux"].map(Term::atom));
+        self.call_peer(connection, "rex", request).await == Some(linux)
+    }
+
+    /// Calls the peer's registered `server`, and waits for its answer without a time limit. So a
+    /// peer that does not answer gets no further request.
+    async fn call_peer(
+        &self,
+        connection: &Connection,
+        server: &str,
+        request: Term,
+    ) -> Option<Term> {
+        // Send nothing once the connection has closed, because the call could open a new one.
+        if connection.closing().is_some() {
+            return None;
+        }
+        let message = |from: &Pid, reference: &Reference| {
+            let reference = Term::from(reference.clone());
+            let tag = Term::list_with_tail([Term::atom("alias")], reference);
+            let from = Term::tuple([Term::Pid(from.clone()), tag]);
+            Term::tuple([Term::atom("$gen_call"), from, request])
+        };
+        let server = Item::from((server, &connection.info().name));
+        match self
+            .open_call(self, server, message)
+            .await
+            .ok()?
+            .end()
+            .await
+        {
+            CallEnd::Answer(answer) => answer.term().ok(),
+            _ => None,
+        }
+    }
+}
+
+/// Reads the answer `Milliseconds` or `{ongoing_change_to, Milliseconds}`.
+fn read_ticktime(answer: &Term) -> Option<Duration> {
+    let millis = answer.as_tuple().and_then(<[Term]>::last);
+    let millis = u32::try_from(millis.unwrap_or(answer).as_int()?).ok()?;
+    Some(Duration::from_millis(millis.into()))
+}
+
+/// Returns the value of the socket option, which is a C `int` of milliseconds. It is twice the tick
+/// time, because TCP doubles its pauses between retransmissions, so that a connection needs up to
+/// twice as long as an outage to recover. A program with the watchdog thread gets more time,
+/// because it may block for that long without reading.
+fn option_value(ticktime: Duration, has_watchdog: bool) -> [u8; 4] {
+    let blocked = if has_watchdog { STUCK } else { Duration::ZERO };
+    let millis = i32::try_from((2 * ticktime + blocked).as_millis()).unwrap_or(i32::MAX);
+    // Set the highest bit of the first byte, which adds at most 128 ms. A big-endian peer then
+    // reads a negative number and refuses it, instead of reading a time that may be too short.
+    (millis | 0x80).to_le_bytes()
+}
+
+/// Returns the request of `net_kernel:setopts/2` for the peer's connection to the node `own`.
+fn setopts(own: &NodeName, value: [u8; 4]) -> Term {
+    let option = Term::tuple([
+        Term::atom("raw"),
+        Term::from(IPPROTO_TCP),
+        Term::from(TCP_USER_TIMEOUT),
+        Term::Binary(value.to_vec().into()),
+    ]);
+    let own = Term::Atom(own.atom().clone());
+    Term::tuple([Term::atom("setopts"), own, Term::list([option])])
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn no_peer_reads_a_timeout_that_is_too_short(
+            millis: u32, shift in 0..32u32, has_watchdog: bool,
+        ) {
+            let millis = millis >> shift;
+            let value = option_value(Duration::from_millis(millis.into()), has_watchdog);
+            let wanted = 2 * i64::from(millis) + if has_watchdog { 600_000 } else { 0 };
+            let excess = i64::from(i32::from_le_bytes(value)) - wanted.min(i32::MAX.into());
+            prop_assert!((0..=128).contains(&excess), "{excess}");
+            prop_assert!(i32::from_be_bytes(value) < 0);
+        }
+    }
+
+    #[test]
+    fn only_a_number_of_milliseconds_is_a_tick_time() {
+        let read = |text| read_ticktime(&Term::parse_erlang(text).unwrap());
+        assert_eq!(read("8000"), Some(Duration::from_secs(8)));
+        assert_eq!(
+            read("{ongoing_change_to,9000}"),
+            Some(Duration::from_secs(9))
+        );
+        for other in ["ignored", "-1", "{}", "{error,enotsup}"] {
+            assert_eq!(read(other), None, "{other}");
+        }
+    }
+}
