@@ -106,6 +106,7 @@ pub(crate) fn run(args: &ValidateArgs) -> Exit {
         let mut swarm_judged_at = None;
         loop {
             let began = Instant::now();
+            settings.learn_names().await;
             let report = settings.doctor.round_with(&settings.sources).await;
             let checks = checks(&report, &settings, args, &health).await;
             let is_young = swarm_too_young(&report.nodes, &report.services).is_some();
@@ -150,7 +151,7 @@ fn not_examined(report: &Report) -> Vec<String> {
         (!silent.is_empty()).then(|| format!("not examined, for lack of an answer: {silent}"));
     silent
         .into_iter()
-        .chain(unknown_gossip(&report.services))
+        .chain(unknown_gossip(&report.nodes, &report.services))
         .chain(unsupported_version(&report.services))
         .chain(swarm_too_young(&report.nodes, &report.services))
         .collect()

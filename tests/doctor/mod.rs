@@ -1,5 +1,6 @@
 //! The doctor before clusters of real nodes: nothing to find in a sound one, and in each that has one fault, this fault first.
 
+mod addresses;
 mod advice;
 mod authenticated_gossip;
 pub(crate) mod catalogue;

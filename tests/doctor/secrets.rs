@@ -19,6 +19,7 @@ const PASSWORD: &str = "marker-of-the-database";
 const OPTION: &str = "marker-of-an-option-for-kubernetes";
 const DICTIONARY: &str = "marker-in-a-process-dictionary";
 const ARGUMENT: &str = "marker-on-a-command-line";
+const LOGGER: &str = "marker-in-the-logger-configuration";
 
 /// Two connected nodes, and commands whose connections to them are recorded.
 struct Recorded {
@@ -27,6 +28,8 @@ struct Recorded {
     epmd: RecordingEpmd,
     /// The bytes that must not travel, each with its description.
     markers: Vec<(String, Vec<u8>)>,
+    /// The cookie that commands use.
+    cookie: &'static str,
     _host: Loopback,
 }
 
@@ -45,12 +48,14 @@ fn with_two_nodes(otp: Otp, erl_flags: &str, test: impl FnOnce(Recorded)) {
             OPTION,
             DICTIONARY,
             ARGUMENT,
+            LOGGER,
         ];
         test(Recorded {
             nodes,
             gossip: LoopbackGossip::new(&host),
             epmd: RecordingEpmd::start(host.epmd.port()),
             markers: texts.map(|text| (text.to_owned(), text.into())).into(),
+            cookie: COOKIE,
             _host: host,
         });
     });
@@ -93,6 +98,11 @@ impl Recorded {
              {{:gen_udp.open(0, ip: :loopback), \
              Port.open({{:spawn, \"env KEY={ARGUMENT} cat\"}}, [])}} end)"
         ));
+        self.on_each(&format!(
+            "filter = {{&:logger_filters.domain/2, {{:stop, :equal, [:{LOGGER:?}]}}}}; \
+             :ok = :logger.add_primary_filter(:hide, filter); \
+             :ok = :logger.set_primary_config(:metadata, %{{password: {LOGGER:?}}})"
+        ));
     }
 
     /// Configures Gossip between two topologies that have other secrets.
@@ -113,6 +123,7 @@ impl Recorded {
     fn command(&self, words: &[&str]) -> Command {
         let mut command = self.gossip.command(words);
         command.env("ERL_EPMD_PORT", self.epmd.port.to_string());
+        command.env("RELEASE_COOKIE", self.cookie);
         command
     }
 
@@ -173,6 +184,15 @@ impl Recorded {
         assert_eq!(seen(&report, "node-unexamined"), "", "{situation}");
         let said = self.validate(situation);
         assert!(said.contains("gossip") && !said.contains("say"), "{said}");
+    }
+
+    /// Suspends each node's Gossip, which then does not even answer the messages of `:sys`.
+    fn suspend_gossip(&mut self) {
+        self.on_each(
+            "[{_, top, _, _}] = Supervisor.which_children(:discovery); \
+             [{_, gossip, _, _}] = Supervisor.which_children(top); \
+             Agent.start(fn -> :erlang.suspend_process(gossip) end)",
+        );
     }
 
     fn has_loaded_crypto(&mut self) -> bool {
@@ -270,6 +290,13 @@ fn no_command_lets_a_secret_of_healthy_nodes_travel() {
                 assert!(matches!(output.status.code(), Some(0 | 1)), "{output:?}");
                 ground.expect_no_marker("inspect");
 
+                ground.nodes[0].value(":logger.set_primary_config(:level, :info)");
+                let logs = ["logs", "a@localhost", "--level=debug", "--timeout=5s"];
+                let output = ground.command(&logs).output().unwrap();
+                let stderr = String::from_utf8_lossy(&output.stderr);
+                assert!(stderr.contains("discards debug"), "{output:?}");
+                ground.expect_no_marker("logs --level");
+
                 // Without heartbeats no node dials the guest, so all connections are recorded.
                 let join = ground.gossip.join(&["--no-gossip", "--peer=a@localhost"]);
                 let guest =
@@ -297,15 +324,48 @@ fn no_other_topology_travels_if_gossip_is_busy_or_only_configured() {
             for node in &mut ground.nodes {
                 start_strategy(node, "Gossip", &config);
             }
-            // Such a process does not even answer the messages of `:sys`.
-            ground.on_each(
-                "[{_, top, _, _}] = Supervisor.which_children(:discovery); \
-                 [{_, gossip, _, _}] = Supervisor.which_children(top); \
-                 Agent.start(fn -> :erlang.suspend_process(gossip) end)",
-            );
+            ground.suspend_gossip();
             ground.expect_settings("busy", "application", Some(SECRET));
         });
     });
+}
+
+/// The doctor said that such a node runs both strategies, and `validate` that it does not gossip.
+#[test]
+fn a_busy_gossip_without_a_stored_topology_is_unknown() {
+    on_ground(Otp::chosen(), |otp| {
+        with_two_nodes(otp, "", |mut ground| {
+            let config = ground.gossip.config(&format!("secret: {SECRET:?}"));
+            for node in &mut ground.nodes {
+                start_strategy(node, "Gossip", &config);
+            }
+            ground.suspend_gossip();
+            let report = ground.doctor("busy").0;
+            let facts = facts_of(&report, "a@localhost");
+            assert!(facts["gossips"] == true && facts["gossip"].is_null());
+            assert_eq!(seen(&report, "gossip-strategy-differs"), "");
+            let said = ground.validate("busy");
+            assert!(said.contains("its gossip settings got no answer"), "{said}");
+            assert!(said.ends_with("valid in what was examined\n"), "{said}");
+        });
+    });
+}
+
+/// The doctor faulted such a node even if it had no secret to tell.
+#[test]
+fn the_cookie_nocookie_is_no_fault_and_no_key() {
+    for otp in Otp::each() {
+        on_ground(otp, |otp| {
+            with_two_nodes(otp, "", |mut ground| {
+                ground.unload_crypto();
+                ground.on_each("Node.set_cookie(:nocookie)");
+                ground.cookie = "nocookie";
+                ground.doctor("no secret").is_healthy().unwrap();
+                ground.give_secrets_to_first_node();
+                ground.expect_unknown("cookie is nocookie");
+            });
+        });
+    }
 }
 
 #[test]

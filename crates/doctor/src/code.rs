@@ -208,7 +208,8 @@ codes! {
         remedy: "start the node if it is down, which also starts EPMD. If it runs, look for \
             ERL_EPMD_PORT and ERL_EPMD_ADDRESS there, or start EPMD: epmd -daemon",
         more: "Existing connections continue. Nodes with OTP 25 or later register again within \
-            seconds.",
+            seconds. From another host, a firewall that rejects connections to EPMD, or a proxy \
+            that closes them, looks the same.",
     }
     EpmdSilent = "epmd-silent", Nodes, Fault {
         title: "EPMD's port does not answer",
@@ -400,7 +401,8 @@ codes! {
         ),
         more: "The finding names what is unknown. No other finding is derived from the missing \
             answers. A node encrypts each cookie or secret that it tells the doctor, and needs \
-            OTP's `crypto` and 2,000 free atoms to load that. It never sends one in the clear.",
+            OTP's `crypto`, room for its atoms, and another cookie than `nocookie` for that. It \
+            never sends one in the clear.",
     }
     DnsUnanswered = "dns-unanswered", Discovery, Fault {
         title: "The name servers do not answer",

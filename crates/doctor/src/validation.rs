@@ -158,10 +158,16 @@ pub fn gossip_check(members: &[&Examined], wanted: Option<u16>) -> Check {
         }
     }
     let most = ports.into_iter().max_by_key(|(_, count)| *count);
-    let has_told = |node: &&&Examined| node.facts.as_ref().is_some_and(|it| it.gossips.is_some());
+    let has_told = |node: &&&Examined| {
+        let has_answered = node.facts.iter().any(|facts| facts.gossips.is_some());
+        has_answered && !node.is_gossip_unknown()
+    };
     let Some((port, _)) = most else {
         return match members.iter().all(|node| has_told(&node)) {
             true => Check::absent("gossip", "no node gossips"),
+            false if members.iter().any(|node| node.gossips()) => {
+                Check::absent("gossip", "no node has told its gossip port")
+            }
             false => Check::absent("gossip", "no node has said that it gossips"),
         };
     };
@@ -198,15 +204,15 @@ pub fn gossip_check(members: &[&Examined], wanted: Option<u16>) -> Check {
 
 /// Returns a sentence for each node whose gossip settings are unknown, with the cause.
 #[doc(hidden)]
-pub fn unknown_gossip(services: &BTreeMap<NodeName, Services>) -> Vec<String> {
-    let unknown = services
-        .iter()
-        .filter(|(_, services)| services.unknown().contains(&Topic::Gossip));
-    let sentence = |(node, services): (&NodeName, &Services)| {
+pub fn unknown_gossip(nodes: &[Examined], services: &BTreeMap<NodeName, Services>) -> Vec<String> {
+    let sentence = |node: &Examined| {
+        let (name, services) = (&node.node, services.get(&node.node)?);
+        let is_busy = node.gossips() && node.is_gossip_unknown();
         let cause = services.cause(Topic::Gossip);
-        format!("{node}: a question about {} {cause}", Topic::Gossip)
+        (is_busy || services.unknown().contains(&Topic::Gossip))
+            .then(|| format!("{name}: a question about {} {cause}", Topic::Gossip))
     };
-    unknown.map(sentence).collect()
+    nodes.iter().filter_map(sentence).collect()
 }
 
 /// Like [`store_check`], but does not check ExESDB's gateway workers.

@@ -79,8 +79,9 @@ pub(crate) fn run(args: &DoctorArgs) -> Exit {
     settings.doctor.listen = args.listen;
     let exit = block_on(Builder::new_multi_thread().worker_threads(2), async {
         if args.watch {
-            watch(&settings, args).await
+            watch(&mut settings, args).await
         } else {
+            settings.learn_names().await;
             let mut report = settings.doctor.round_with(&settings.sources).await;
             let Doctor {
                 cookie, cookies, ..
@@ -102,16 +103,20 @@ fn listening_time(text: &str) -> Result<Duration, String> {
     }
 }
 
-async fn watch(settings: &Examine, args: &DoctorArgs) -> Exit {
+async fn watch(settings: &mut Examine, args: &DoctorArgs) -> Exit {
     let mut signals = match Signals::new() {
         Ok(signals) => signals,
         Err(error) => return tell(Err(Failure::usage(error)), settings.json),
     };
     let (mut exit, mut memory) = (Exit::Usage, Memory::default());
     loop {
-        let sources = memory.add_to(&settings.sources);
+        let round = async {
+            settings.learn_names().await;
+            let sources = memory.add_to(&settings.sources);
+            settings.doctor.round_with(&sources).await
+        };
         tokio::select! {
-            mut report = settings.doctor.round_with(&sources) => {
+            mut report = round => {
                 memory.note(&report);
                 // Only add to the findings where our cookie came from. Unlike a single run,
                 // `--watch` tries no other cookies, because the failed handshakes of each round

@@ -10,7 +10,7 @@ use beamlink::node::Visitor;
 use beamlink::otp::erpc::Script;
 use beamlink::otp::job::JobBuilder;
 use beamlink::otp::logger::{self, Level};
-use beamlink::term::{StructTexts, Term};
+use beamlink::term::{Atom, StructTexts, Term};
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use jiff::tz::TimeZone;
 
@@ -107,13 +107,10 @@ impl Command for LogsArgs {
 
 /// Tells the user if the node discards events of the `wanted` level before any handler sees them.
 async fn check_level(visitor: &Visitor, wanted: Level, limit: Duration) -> Result<(), Failure> {
-    let config = visitor
-        .apply::<Term>("logger", "get_primary_config", Vec::new())
-        .timeout(limit);
-    if let Term::Map(config) = config.await?
-        && let Some(primary) = config.get_atom("level").and_then(Term::as_atom)
-        && (primary == "none" || Level::from_name(primary) > Some(wanted))
-    {
+    let script = Script::new(include_bytes!("level.etf")).checking_atoms();
+    let primary: Atom = script.run(visitor.runtime(), visitor.peer(), limit).await?;
+    let primary = primary.as_str();
+    if primary == "none" || Level::from_name(primary) > Some(wanted) {
         let peer = visitor.peer();
         console::note(format_args!(
             "the log level of {peer} is {primary}, so it discards {wanted} events; \

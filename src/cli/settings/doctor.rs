@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use beamlink::Cookie;
 use beamlink::doctor::{Doctor, Section, Sources};
 use beamlink::runtime::Route;
 use beamlink::tls::Tls;
+use beamlink::{Cookie, NodeName};
 use beamlink_node::block_on;
 use beamlink_wire::host::{LocateError, Machine, Network as _, Plan, is_own_address};
+use futures_util::future::join_all;
 use tokio::runtime::Builder;
 
 use super::error::SettingsError;
@@ -37,6 +38,8 @@ pub(crate) struct Examine {
     pub(crate) sources: Sources,
     /// The nodes that the user has named, with their ports and addresses.
     pub(crate) named: Vec<Peer>,
+    /// The routes to the named nodes whose full names are not known yet, by their index in `named`.
+    unnamed: Vec<(usize, Route)>,
     pub(crate) has_via: bool,
     /// The wanted sections that cannot run through `--via`.
     pub(crate) left_out: Vec<Section>,
@@ -77,7 +80,8 @@ impl Examine {
         // Go through the nodes in reverse. Missing settings are copied from the node of the last
         // call to `plan`, and that must be the first node that the user has named.
         let (mut peers, mut here, mut first) = (Vec::new(), Vec::new(), None);
-        for node in nodes.iter().rev() {
+        let mut unnamed = Vec::new();
+        for (index, node) in nodes.iter().enumerate().rev() {
             let plan = from.plan(node, Origin::Argument("NODE"))?;
             let mut peer = plan.peer.clone();
             // If the user gave a node of this host without `@host`, use its real full name, and ask
@@ -89,6 +93,12 @@ impl Examine {
                 peer.node = name
                     .filter(|it| it.name() == peer.node.name())
                     .unwrap_or(peer.node);
+            } else if !plan.text.contains('@') {
+                // Leave the name of any other node to `learn_names`, which has the settings for
+                // TLS. Until then, call the node after its address, and not after this host.
+                let at_address = |host| NodeName::new(&format!("{}@{host}", peer.node.name())).ok();
+                peer.node = peer.host.as_ref().and_then(at_address).unwrap_or(peer.node);
+                unnamed.push((index, plan.clone()));
             }
             // Dial the node on loopback if it runs on this host, but the host in its name resolves
             // only to other machines. That happens on a cloned machine, where the name still leads
@@ -142,6 +152,10 @@ impl Examine {
             }
             tls => tls,
         };
+        let unnamed = Vec::from_iter(unnamed.into_iter().map(|(index, plan)| {
+            let route = Route::planned(&plan, Cookie::new(""), tls.clone(), via.clone());
+            (index, route)
+        }));
         let sources = tls.iter().cloned().fold(sources, Sources::tls);
         let sources = via.iter().cloned().fold(sources, Sources::via);
         let sources = sources.exesdb(exesdb::is_configured(&from.sources));
@@ -178,12 +192,36 @@ impl Examine {
             },
             sources,
             named: peers,
+            unnamed,
             json,
             command_flags: from.command_flags(&flags.flags),
             has_via: via.is_some(),
             left_out,
             warnings: from.0.warnings,
         })
+    }
+
+    /// Asks each node that was given without `@host` for its full name, unless that is known, and
+    /// uses the name from now on. Call it before each round, because a node may start later.
+    pub(crate) async fn learn_names(&mut self) {
+        let unnamed = std::mem::take(&mut self.unnamed);
+        let answers = join_all(unnamed.iter().map(|(_, route)| route.ask_name())).await;
+        for ((index, route), answer) in unnamed.into_iter().zip(answers) {
+            let is_meant = |(name, _): &(NodeName, _)| name.name() == route.node.name();
+            let Some((name, address)) = answer.filter(is_meant) else {
+                self.unnamed.push((index, route));
+                continue;
+            };
+            // Keep dialling the place that has answered, because the host in the name may lead
+            // elsewhere. The address is unspecified if only the far end of `--via` knows it.
+            let answered = Some(address.ip()).filter(|ip| !ip.is_unspecified());
+            let given = self.named[index].host.clone();
+            if let Some(host) = given.or(answered.map(|ip| ip.to_string())) {
+                self.sources = self.sources.clone().at(name.clone(), &host);
+            }
+            self.doctor.nodes[index].0 = name.clone();
+            self.named[index].node = name;
+        }
     }
 }
 

@@ -12,6 +12,7 @@ use crate::survey::{Authenticated, Survey};
 pub(super) fn strategies(survey: &Survey) -> Option<Finding> {
     let [classic, authenticated] = [false, true].map(|is_authenticated| {
         let members = survey.answering_members().filter(|node| node.gossips());
+        let members = members.filter(|node| !node.is_gossip_unknown());
         let members = members.filter(|node| survey.gossip(node, !is_authenticated).is_none());
         Vec::from_iter(members.map(|node| node.node.clone()))
     });

@@ -84,6 +84,12 @@ fn other_secrets(survey: &Survey) -> Vec<Finding> {
                 .hint()
                 .means("a node there has a different gossip secret, or belongs to another cluster")
                 .remedy("run `beamlink doctor` to find out which")
+        } else if survey.is_secret_unknown() {
+            finding
+                .means("no node has told its gossip secret, so ours may be the wrong one")
+                .remedy(format!(
+                    "give this command the secret of the cluster ({SECRET_SETTINGS})"
+                ))
         } else if survey.answering_members().next().is_none() {
             finding.remedy(format!(
                 "if that is the cluster that you mean, give this command its secret \

@@ -1,6 +1,8 @@
 //! What must not change a verdict, and the rules for remedies, on each combination of a strategy, a
 //! fault, the sizes of two groups of nodes, and the nodes that the user names.
 
+mod unknown;
+
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::{Duration, Instant};
 

@@ -244,7 +244,7 @@ pub(super) fn from_other_node(
         Code::EpmdDown => {
             remedy = format!(
                 "give all nodes the same ERL_EPMD_PORT or -erl_epmd_port. If they have it, and \
-                 EPMD listens on loopback only, {LISTEN_EVERYWHERE}"
+                 EPMD listens on loopback only, {LISTEN_EVERYWHERE}. {OR_FIREWALL}"
             )
         }
         Code::PortClosed if has_same_flags => {
@@ -269,7 +269,9 @@ pub(super) fn from_other_node(
 pub(super) fn unregistered(subject: Subject, seen: String) -> Finding {
     Finding::new(Code::NodeUnknown, subject, seen)
         .means("the node runs, but it uses another EPMD or none")
-        .remedy("give all nodes the same ERL_EPMD_PORT, or the same -erl_epmd_port")
+        .remedy(format!(
+            "give all nodes the same ERL_EPMD_PORT, or the same -erl_epmd_port. {OR_FIREWALL}"
+        ))
 }
 
 /// Returns the port at which the nodes dial each other, if they use no EPMD.
@@ -337,7 +339,11 @@ fn of_lookup(name: &NodeName, error: &LookupError, home: &[IpAddr], uses_epmd: b
                     "no EPMD runs at that port of the host, or it listens on loopback only. Other \
                      hosts cannot look up the ports of its nodes, so new connections fail",
                 )
-                .remedy(format!("{remedy}{without_epmd}"))
+                .remedy(format!("{remedy}. {OR_FIREWALL}{without_epmd}"))
+        }
+        (Code::EpmdDown, AskError::Closed { .. } | AskError::Malformed { .. }) => {
+            let remedy = format!("{}. {OR_FIREWALL}", finding.remedy);
+            finding.remedy(remedy)
         }
         (Code::EpmdSilent, _) => {
             let remedy = format!("{}{without_epmd}", finding.remedy);
@@ -346,6 +352,11 @@ fn of_lookup(name: &NodeName, error: &LookupError, home: &[IpAddr], uses_epmd: b
         _ => finding,
     }
 }
+
+/// Ends a remedy for a connection to EPMD that was refused or closed. A device on the way can do
+/// that in place of the host, and the doctor cannot tell the two apart.
+const OR_FIREWALL: &str =
+    "If EPMD is fine, look for a firewall or a proxy that refuses or closes connections to it";
 
 /// What keeps EPMD on loopback, and how to change that.
 const LISTEN_EVERYWHERE: &str = "start it without ERL_EPMD_ADDRESS and -address; if systemd starts it, correct ListenStream \
@@ -467,7 +478,10 @@ fn of_refusal(refused: &Refused) -> Option<Finding> {
     };
     let finding = Finding::new(code, Subject::Node(node.clone()), seen);
     let causes = match code {
-        Code::EpmdDown => Some("its host is down, this host is cut off from it, or it has no EPMD"),
+        Code::EpmdDown => Some(
+            "its host is down, this host is cut off from it, it has no EPMD, or a firewall or a \
+             proxy refuses the connection",
+        ),
         Code::PortFiltered => Some("it hangs, or a firewall drops the packets to its port"),
         Code::NotErlang => Some("another node or program uses its port, or it requires TLS"),
         _ => None,

@@ -45,6 +45,10 @@ pub(super) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
                 "compare these values on the nodes themselves. To let the doctor do that, give \
                  them a higher limit of atoms (+t) for their next start",
             ),
+            Cause::NoCookie => finding.remedy(
+                "compare these values on the nodes themselves. To let the doctor do that, give the \
+                 cluster a secret cookie, as docs/OPERATIONS.md describes",
+            ),
             Cause::OtherKey => finding.remedy("run the doctor again, with the current cookie"),
         }
     });

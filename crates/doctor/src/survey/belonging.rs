@@ -21,7 +21,6 @@ use std::net::IpAddr;
 use super::cluster::Survey;
 use super::difference::Difference;
 use super::facts::Facts;
-use super::gaps::Topic;
 use super::needless::is_needless;
 use super::node::Examined;
 use super::reach::Stage;
@@ -179,11 +178,9 @@ impl Evidence {
             refuses_cookie: refusing.contains(&name),
             has_other_secret,
             has_other_gossip: has_other_secret
-                || node.filter(|_| has_answered).is_some_and(|node| {
-                    members
-                        .clone()
-                        .any(|other| gossip_differs(node, other, survey))
-                }),
+                || node
+                    .filter(|_| has_answered)
+                    .is_some_and(|node| members.clone().any(|other| gossip_differs(node, other))),
             is_standalone: is_beside_cluster
                 && name.is_of_member()
                 && node.is_some_and(|node| {
@@ -319,21 +316,17 @@ fn seeks_peers(node: &Examined, survey: &Survey) -> bool {
 }
 
 /// Returns whether the gossip settings of both nodes are known, and differ.
-fn gossip_differs(one: &Examined, other: &Examined, survey: &Survey) -> bool {
-    let is_unknown = |node: &Examined| {
-        let services = survey.services.get(&node.node);
-        services.is_some_and(|services| services.unknown().contains(&Topic::Gossip))
-    };
+fn gossip_differs(one: &Examined, other: &Examined) -> bool {
     let settings = |node: &Examined| {
         let gossip = node.facts.as_ref()?.gossip.as_ref()?;
         let secret = gossip.secret.as_ref().map(ToString::to_string);
         Some((secret, gossip.multicast_addr, gossip.port))
     };
-    !is_unknown(one) && !is_unknown(other) && settings(one) != settings(other)
+    !one.is_gossip_unknown() && !other.is_gossip_unknown() && settings(one) != settings(other)
 }
 
-/// Returns whether the heartbeats of the node `name` cannot be decrypted with any known secret, or
-/// are unencrypted although an examined node has a gossip secret.
+/// Returns whether the heartbeats of the node `name` cannot be decrypted with the members' secret,
+/// or are unencrypted although an examined node has a gossip secret.
 fn has_other_secret(name: &NodeName, address: Option<IpAddr>, survey: &Survey) -> bool {
     let all = survey.nodes.iter();
     let mut gossip = all.filter_map(|node| node.facts.as_ref()?.gossip.as_ref());
@@ -342,7 +335,8 @@ fn has_other_secret(name: &NodeName, address: Option<IpAddr>, survey: &Survey) -
     }
     let is_encrypted = |reason| matches!(reason, Reason::OtherSecret | Reason::NoSecret);
     let mut unreadable = survey.heartbeats.unreadable().iter();
-    unreadable.any(|row| is_encrypted(row.reason) && address == Some(row.source))
+    !survey.is_secret_unknown()
+        && unreadable.any(|row| is_encrypted(row.reason) && address == Some(row.source))
 }
 
 #[cfg(test)]

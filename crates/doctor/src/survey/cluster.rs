@@ -114,6 +114,20 @@ impl Survey {
         }
     }
 
+    /// Returns whether the members may have a gossip secret that the doctor does not know: one has
+    /// left its settings unknown, and none has told them or has sent a readable heartbeat.
+    /// Heartbeats that cannot be decrypted are then no sign that their sender differs from the
+    /// members. A running node is exempt, because it has the secret in its own settings.
+    pub(crate) fn is_secret_unknown(&self) -> bool {
+        let shows_secret = |node: &Examined| {
+            let has_told = node.facts.iter().any(|facts| facts.gossip.is_some());
+            has_told || self.heartbeats.node(&node.node).is_some()
+        };
+        !self.is_from_inside
+            && self.answering_members().any(Examined::is_gossip_unknown)
+            && !self.answering_members().any(shows_secret)
+    }
+
     /// Returns whether `node` refuses our cookie, and its other cookie also explains why we cannot
     /// decrypt its heartbeats. AuthenticatedGossip derives its key from the cookie if it has no
     /// secret.

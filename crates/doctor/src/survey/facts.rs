@@ -111,6 +111,12 @@ impl Facts {
         self.uptime.is_some_and(|uptime| uptime < STARTING)
     }
 
+    /// Returns whether the node gossips or may gossip, but its settings are unknown. A Gossip that
+    /// is stuck in a dial does not tell them, and its topology need not be stored anywhere else.
+    pub(crate) fn is_gossip_unknown(&self) -> bool {
+        self.gossip.is_none() && self.gossips != Some(false)
+    }
+
     /// Returns whether it runs an application that holds a store.
     pub(crate) fn runs_a_store(&self) -> bool {
         ["ex_esdb", "reg_gh", "khepri"]

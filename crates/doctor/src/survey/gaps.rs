@@ -37,6 +37,9 @@ pub(crate) enum Cause {
     NoCrypto,
     /// The node has too few free atoms for our script, or for `crypto`.
     NoAtoms,
+    /// The answer contains a secret, and the cookie is `nocookie`, from which anybody could derive
+    /// the key.
+    NoCookie,
     /// The answer is encrypted, and the cookie of our connection does not decrypt it.
     OtherKey,
     /// The node refuses to evaluate our script.
@@ -60,6 +63,9 @@ impl fmt::Display for Cause {
                 "got no answer, because the node cannot use OTP's crypto to encrypt a secret"
             }
             Cause::NoAtoms => "got no answer, because the node has too few free atoms",
+            Cause::NoCookie => {
+                "got no answer, because the node's cookie is nocookie, which protects no secret"
+            }
             Cause::OtherKey => {
                 "got an answer that our cookie does not decrypt, as when the node's cookie has \
                  just changed"

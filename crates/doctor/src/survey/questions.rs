@@ -161,9 +161,8 @@ pub(crate) async fn all_facts(peer: Peer<'_>) -> Known<(Facts, Gaps, Option<Auth
         .as_ref()
         .map(|process| !matches!(process, GossipProcess::None));
     let settings = gossip_settings(peer, process, &facts, &gaps).await;
-    // If the gossip settings are unknown, also treat it as unknown whether the node gossips.
-    // Otherwise the findings would see a node that gossips but has no settings, and would conclude
-    // that its settings differ.
+    // If the question for the gossip settings has failed, also treat it as unknown whether the node
+    // gossips, so that its heartbeats are judged like those of a node that was not examined.
     if settings.is_err() && facts.gossips == Some(true) {
         facts.gossips = None;
     }

@@ -7,16 +7,17 @@
 %   {clear, Value}          Value contains no secret
 %   {sealed, Salt, Bytes}   the encrypted external format of a Value that contains one
 %   no_crypto | no_atoms    Value contains a secret, and this node cannot encrypt it
+%   nocookie                Value contains a secret, and the cookie is no key, because it is public
 %   failed                  the question has raised an error
 %
 % The script catches every error, because a stack trace has the arguments of calls. It has no funs
 % and no bit syntax, because evaluating those loads modules, and the code server may hang.
-[try
-     % Proven is the cookie that the visitor has proven in its handshake. Fail if the node has no
-     % cookie any more, because everybody could derive a key from the atom nocookie.
-     Proven = erlang:get_cookie(Visitor),
-     true = Proven =/= nocookie,
 
+% Proven is the cookie that the visitor has proven in its handshake. Read it only once, because each
+% reading waits for the server auth, which takes long on an overloaded node.
+Proven = try erlang:get_cookie(Visitor) catch _:_ -> {failed} end,
+[try
+     true = is_atom(Proven),
      Found = case Question of
          % The visitor knows the cookie of its connection, so only another one is returned.
          {cookie, Node} ->
@@ -76,6 +77,8 @@
      case {Kind, MayUseCrypto} of
          {public, _} ->
              {clear, Value};
+         {secret, _} when Proven =:= nocookie ->
+             nocookie;
          {secret, false} ->
              no_atoms;
          {secret, true} ->

@@ -106,6 +106,7 @@ fn open(answer: &Term, cookie: &Cookie) -> Result<Term, Cause> {
     match (answer.as_atom(), answer.as_tuple()) {
         (Some("no_crypto"), _) => Err(Cause::NoCrypto),
         (Some("no_atoms"), _) => Err(Cause::NoAtoms),
+        (Some("nocookie"), _) => Err(Cause::NoCookie),
         (_, Some([tag, value])) if tag.as_atom() == Some("clear") => Ok(value.clone()),
         (_, Some([_, Term::Binary(salt), Term::Binary(bytes)])) => {
             let content = sealed::open(cookie, salt, bytes).ok_or(Cause::OtherKey)?;
@@ -126,6 +127,7 @@ mod tests {
         for (answer, cause) in [
             ("no_crypto", Cause::NoCrypto),
             ("no_atoms", Cause::NoAtoms),
+            ("nocookie", Cause::NoCookie),
             (
                 "{sealed,<<1>>,<<\"sixteen bytes or more\">>}",
                 Cause::OtherKey,

@@ -105,6 +105,11 @@ impl Examined {
             .is_some_and(|it| it.gossips == Some(true))
     }
 
+    /// Returns whether the node has answered, but has left its gossip settings unknown.
+    pub(crate) fn is_gossip_unknown(&self) -> bool {
+        self.facts.as_ref().is_some_and(Facts::is_gossip_unknown)
+    }
+
     /// Returns whether the node is a BEAM that lists `node`. Returns false if it has pinged its
     /// peers and `node` did not answer.
     pub(crate) fn hears(&self, node: &NodeName, services: &BTreeMap<NodeName, Services>) -> bool {

@@ -13,12 +13,12 @@ use beamlink_wire::via::Via;
 use futures_util::future::{BoxFuture, FutureExt as _};
 
 use super::visitor::Visitor;
-use crate::Cookie;
 use crate::dist::HandshakeError;
 use crate::runtime::{
     Claim, ConnectError, DialError, Route, ask_name_by, host_addresses, lasting_host,
 };
 use crate::tls::Tls;
+use crate::{Cookie, NodeName};
 
 /// The time limit of each step while a node of the host is asked for its name.
 const ASK_LIMIT: Duration = Duration::from_secs(3);
@@ -211,8 +211,8 @@ impl Connect {
             };
             drop(visitor);
             match failure.error {
-                // The peer already has a connection under our name, from our previous run or from a
-                // clone of this machine. Retry with a random name.
+                // Retry with a random name. The peer has a connection under ours (`Alive`), or is
+                // dialling it (`Nok`), because of our previous run or of a clone of this machine.
                 HandshakeError::Alive | HandshakeError::Nok if !is_random => is_random = true,
                 // The peer's `net_kernel:allow/1` refuses our loopback name. Retry with the peer's
                 // own host in our name, which the list may allow.
@@ -334,6 +334,18 @@ impl Network for Route {
             creation,
             address,
         })
+    }
+}
+
+impl Route {
+    /// Asks the node that this route leads to for its name, by a handshake that is not completed.
+    /// Returns the name and the address that has answered, or `None` if no node does.
+    #[doc(hidden)]
+    pub async fn ask_name(&self) -> Option<(NodeName, SocketAddr)> {
+        let mut route = self.clone();
+        route.setup_time = ASK_LIMIT;
+        let (name, address, _) = ask_name_by(route).await.ok()?;
+        Some((name, address))
     }
 }
 
