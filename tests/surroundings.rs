@@ -173,3 +173,25 @@ fn the_summary_counts_each_skipped_test_once_and_groups_the_reasons() {
          Skipped 1: no mix\n  mix test of host\n"
     );
 }
+
+#[test]
+fn on_another_system_the_test_script_says_that_it_needs_linux() {
+    let mut test = Command::new("bash");
+    // Replace Cargo too, so that a script without the check starts no tests.
+    let mocks = "uname() { echo Darwin; }; cargo() { false; }; export -f uname cargo";
+    test.args(["-c", &format!("{mocks}; scripts/test")]);
+    let output = test.current_dir(CHECKOUT).output().unwrap();
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(stderr.contains("the tests need Linux"), "{output:?}");
+    assert_eq!(output.status.code(), Some(2));
+}
+
+/// The `regcomp` of macOS refuses such a pattern, so that it matches nothing.
+#[test]
+fn no_script_has_a_regular_expression_with_an_empty_alternative() {
+    let mut grep = Command::new("grep");
+    grep.args(["-rnE", r"[(][|]|[^ |][|][)]|[^ |][|][|][^ |]"]);
+    grep.args(["--exclude-dir=released-api", "scripts", ".ci"]);
+    let found = grep.current_dir(CHECKOUT).output().unwrap();
+    assert_eq!(found.status.code(), Some(1), "{found:?}");
+}
