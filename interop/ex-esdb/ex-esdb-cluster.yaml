@@ -25,6 +25,8 @@ x-node: &node
   mem_limit: "${EX_ESDB_MEMORY:-1g}"
   cpus: 1.0
   # The release's own check boots a second BEAM, which takes more than the rest of an idle node.
+  # A failed check must not restart a node, because that deletes its replica. Plain Compose restarts
+  # nothing, but Docker Swarm does: see docs/OPERATIONS.md#health-checks.
   healthcheck: &health
     # A node starts with a store of its own, and is healthy once it has joined that of the others.
     # Only node0 may be alone, until it sees another node. A brace would end Compose's default value.
