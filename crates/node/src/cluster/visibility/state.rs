@@ -288,9 +288,9 @@ impl State {
                 _ if self.permits(peer) => true,
                 _ if !self.may_skip_question(peer) => false,
                 Phase::Undecided => {
-                    // Accept before `free_at` if BEAMs can dial the hidden node and no question is
-                    // open. A BEAM that remembers our previous run would have dialled the hidden
-                    // node by now.
+                    // Accept before `free_at` if BEAMs can dial the hidden node, we are not asking
+                    // this peer, and we expect no answer from another one. A BEAM that remembers
+                    // our previous run would have dialled the hidden node by now.
                     let has_had_its_chance = self.registered.is_ok() && is_idle;
                     // Also accept if this node does not look for peers, because it would then never
                     // get an answer.

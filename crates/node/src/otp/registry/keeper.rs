@@ -95,8 +95,8 @@ impl Keeper {
         if let Ok(Some((member, pid))) = registry.holder(registry.members(), &self.name).await
             && pid == self.pid
         {
-            // Ignore a failure to unregister. It means that the connection to the member is lost,
-            // and then the member forgets the name anyway.
+            // Ignore a failure to unregister. If the connection to the member is lost, the member
+            // forgets the name anyway. After a timeout, the request may still be carried out.
             let name = vec![self.name.clone()];
             let _ = registry.ask(&member, "unregister_name", name).await;
         }
