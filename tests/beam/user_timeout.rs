@@ -4,6 +4,7 @@
 use std::process::Stdio;
 use std::time::Duration;
 
+use beamlink::tls::{TlsOptions, Verify};
 use beamlink::{NodeName, Visitor};
 use interop::{BeamNode, Certificates, Missing, Otp, SpawnGuarded as _};
 
@@ -36,6 +37,17 @@ fn with_each(test: impl Fn(&Loopback, &mut BeamNode)) {
             assert_eq!(app.log(), "[]");
         });
     }
+}
+
+/// Returns the path of a file with TLS options that verify no peer.
+fn optfile(certificates: &Certificates) -> Result<String, Missing> {
+    let (own, unverified) = (certificates.host("node0")?, "{verify, verify_none}");
+    let path = certificates.optfile("app", &own, unverified, unverified)?;
+    Ok(path.display().to_string())
+}
+
+fn tls_flags(optfile: &str) -> String {
+    format!("-proto_dist inet_tls -ssl_dist_optfile {optfile}")
 }
 
 fn visit(host: &Loopback) -> Visitor {
@@ -75,19 +87,58 @@ fn a_program_that_may_block_gets_ten_minutes_more_as_soon_as_it_exports_a_functi
     });
 }
 
-/// Replaces `rex` by a process that answers each call as a node on macOS does.
+/// A reply of `rex` into a full buffer suspends it, and with it other users of the node.
+#[test]
+fn without_tls_rex_is_not_asked() {
+    with_each(|host, app| {
+        app.value(":sys.suspend(:rex)");
+        let visitor = visit(host);
+        await_timeout(app, visitor.name(), 2 * TICKTIME, LONG_LIMIT);
+        let messages = "Process.info(Process.whereis(:rex), :messages)";
+        assert_eq!(app.value(messages), "{:messages, []}");
+    });
+}
+
+/// Replaces `rex` by a process that answers one call as a node on macOS does.
 const IMITATE_MACOS: &str = "Process.unregister(:rex); Process.register(spawn(fn -> receive do \
     {:\"$gen_call\", from, _} -> GenServer.reply(from, {:unix, :darwin}) end end), :rex)";
 
+/// Suspends `net_kernel` for a while when a hidden node connects, and then records whether `rex` is
+/// still waiting for its call.
+const DELAY_FIRST_ANSWER: &str = "test = self(); spawn(fn -> \
+    send(test, :net_kernel.monitor_nodes(true, node_type: :hidden)); \
+    receive do {:nodeup, _, _} -> :sys.suspend(:net_kernel) end; Process.sleep(6000); \
+    :sys.resume(:net_kernel); Process.sleep(300); \
+    :persistent_term.put(:is_unasked, is_pid(Process.whereis(:rex))) end); \
+    receive do :ok -> :ok end";
+
 #[test]
-fn a_node_on_another_system_gets_no_socket_option() {
-    with_each(|host, app| {
+fn over_tls_a_release_before_28_is_asked_for_its_system_once_it_answers_quickly() {
+    let test = |otp: Otp| -> Result<(), Missing> {
+        let (host, certificates) = (
+            Loopback::new(&otp, COOKIE, LONG_LIMIT)?,
+            Certificates::new()?,
+        );
+        let options = host.beam_options(APP).net_ticktime(TICKTIME);
+        let mut app = BeamNode::start(options.erl(&tls_flags(&optfile(&certificates)?)))?;
         app.value(IMITATE_MACOS);
-        let visitor = visit(host);
+        app.value(DELAY_FIRST_ANSWER);
+        let tls = TlsOptions::new().verify(Verify::None).load().unwrap();
+        let connect = beamlink::connect(APP).epmd_port(host.epmd.port()).tls(tls);
+        let visitor = host.run(connect.cookie(COOKIE).into_future()).unwrap();
+        if otp.version().as_str() >= "28" {
+            await_timeout(&mut app, visitor.name(), 2 * TICKTIME, LONG_LIMIT);
+            return Ok(());
+        }
+        app.wait_until(":persistent_term.get(:is_unasked, nil)", "true", LONG_LIMIT);
         app.wait_until("Process.whereis(:rex)", "nil", LONG_LIMIT);
         std::thread::sleep(Duration::from_secs(1));
         assert_eq!(app.value(&timeout_of(visitor.name())), "0");
-    });
+        Ok(())
+    };
+    for otp in Otp::each() {
+        on_ground(otp.and_then(test), drop);
+    }
 }
 
 #[test]
@@ -108,13 +159,11 @@ fn assert_dropped<T>(test: impl Fn(&Network, &mut BeamNode, &[&str]) -> T) {
     let run = |otp: &Otp, has_tls: bool| -> Result<(), Missing> {
         let ground = Network::of(otp.clone(), &["node0", "rust0"])?.with_epmds(1)?;
         let certificates = Certificates::new()?;
-        let (own, unverified) = (certificates.host("node0")?, "{verify, verify_none}");
-        let optfile = certificates.optfile("app", &own, unverified, unverified)?;
-        let optfile = optfile.to_str().unwrap();
+        let optfile = optfile(&certificates)?;
         let (mut options, mut flags) = (ground.beam("app", 0), Vec::new());
         if has_tls {
-            options = options.erl(&format!("-proto_dist inet_tls -ssl_dist_optfile {optfile}"));
-            flags = vec!["--tls-optfile", optfile];
+            options = options.erl(&tls_flags(&optfile));
+            flags = vec!["--tls-optfile", &optfile];
         }
         let mut app = BeamNode::start(options)?;
         let _beamlink = test(&ground, &mut app, &flags);

@@ -166,7 +166,7 @@ struct Core {
     lifecycle: Lifecycle,
     /// See [`Runtime::set_default_leader`].
     leader: OnceLock<Pid>,
-    /// Set once the thread of [`Runtime::tick_while_blocked`] was started.
+    /// Has a value if the thread of [`Runtime::tick_while_blocked`] was started.
     has_watchdog: SetOnce<()>,
     /// See [`Runtime::set_user_timeouts`].
     user_timeouts: OnceLock<UserTimeouts>,

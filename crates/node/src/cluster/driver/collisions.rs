@@ -84,8 +84,9 @@ impl Driver {
             self.epmd_port, self.dist_port
         );
         if self.gossip.is_some() {
-            warning += ". Until then this node announces itself only every 30 s, so that its own \
-                dials get a turn. To stop announcing it, use --no-gossip";
+            warning += ". While it is refused, this node asks to be dialled only every 30 s, so it \
+                usually gets in by itself within 90 s. If you cannot open the ports, stop \
+                announcing it with --no-gossip";
             if !self.has_named {
                 warning += &format!(" --peer {}", quoted(peer.as_str()));
             }

@@ -242,6 +242,8 @@ async fn accept<'a>(
         let replies = match machine.receive(&message)? {
             AcceptProgress::Decide(hello) => {
                 peer_flags = hello.flags;
+                // Forget the peer's `nok` although it has not proven the cookie yet. Its dial has
+                // arrived, so it no longer stalls, and a forged name only restores our usual rate.
                 runtime.forget_nok(&hello.name);
                 machine.set_cookie(runtime.cookie_for(&hello.name));
                 let verdict = runtime.table().accept(&hello.name);

@@ -1,6 +1,6 @@
 //! Remembers the peers that keep this node out by answering its dials with `nok`.
 //!
-//! A peer answers so while it is dialling this node itself (docs/PROTOCOL.md, 2.2). Its dial
+//! A peer answers `nok` while it is dialling this node itself (docs/PROTOCOL.md, 2.2). Its dial
 //! usually arrives a moment later. If a firewall drops that dial, each of our heartbeats causes
 //! another one, so the gossip strategy sends fewer.
 
@@ -13,7 +13,7 @@ use crate::lock::Lock;
 use crate::runtime::Runtime;
 
 /// How long a `nok` counts if nothing else is learnt of its peer. That is the longest pause between
-/// two dials of a peer that keeps answering so.
+/// two dials of a peer that keeps answering `nok`.
 const REMEMBERED: Duration = Duration::from_secs(60);
 
 /// The time of the last `nok` of each peer whose own dial has not arrived since.

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::watch;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::connection::Connection;
 use super::watchdog::STUCK;
@@ -24,10 +24,13 @@ use crate::{NodeName, task};
 const FIRST_REQUEST: Duration = Duration::from_secs(2);
 /// How often the peer is asked for its `net_ticktime`, which can change while it runs.
 const POLL: Duration = Duration::from_secs(60);
+/// An answer that takes less time has not waited behind much data.
+const QUICK_ANSWER: Duration = Duration::from_secs(1);
 
-/// The level and the number of the socket option on Linux. Other systems give that number another
-/// meaning.
+// These constants are those of Linux. Other systems give the options' numbers other meanings.
 const IPPROTO_TCP: i64 = 6;
+const TCP_CONGESTION: i64 = 13;
+const TCP_CA_NAME_MAX: i64 = 16;
 const TCP_USER_TIMEOUT: i64 = 18;
 
 /// Which connections of a hidden node get a user timeout.
@@ -57,6 +60,7 @@ impl Runtime {
         task::spawn(async move {
             let (sender, ticktime) = watch::channel(None);
             let maintain = async {
+                sleep(FIRST_REQUEST).await;
                 tokio::join!(
                     runtime.follow_ticktime(&connection, sender),
                     runtime.update_user_timeout(&connection, ticktime),
@@ -76,11 +80,8 @@ impl Runtime {
         connection: &Connection,
         sender: watch::Sender<Option<Duration>>,
     ) {
-        sleep(FIRST_REQUEST).await;
         loop {
-            let request = Term::atom("ticktime");
-            let answer = self.call_peer(connection, "net_kernel", request).await;
-            if let Some(ticktime) = answer.as_ref().and_then(read_ticktime) {
+            if let Some(ticktime) = self.ask_ticktime(connection).await {
                 if self.is_visit() {
                     connection.set_ticktime(ticktime.max(self.settings().net_ticktime));
                 }
@@ -90,22 +91,22 @@ impl Runtime {
         }
     }
 
-    /// Sets the user timeout, and again whenever its value changes. Returns `None` as soon as it
-    /// knows that the peer does not run on Linux.
+    /// Sets the user timeout, and again whenever its value changes. Returns `None` at once unless
+    /// the peer says that it runs on Linux.
     async fn update_user_timeout(
         &self,
         connection: &Connection,
         mut ticktime: watch::Receiver<Option<Duration>>,
     ) -> Option<()> {
-        // Wait for the first tick time before any other request, because only a BEAM tells it.
+        self.is_on_linux(connection).await?.then_some(())?;
         ticktime.changed().await.ok()?;
-        self.is_on_linux(connection).await.then_some(())?;
         let mut current = None;
         loop {
             let has_watchdog = self.0.has_watchdog.initialized();
             let value = option_value((*ticktime.borrow_and_update())?, has_watchdog);
             if current.replace(value) != Some(value) {
-                let request = setopts(self.name(), value);
+                let value = Term::Binary(value.to_vec().into());
+                let request = raw_option("setopts", self.name(), TCP_USER_TIMEOUT, value);
                 // Ignore the answer. If the peer refuses the option, the connection works as
                 // before.
                 self.call_peer(connection, "net_kernel", request).await;
@@ -117,10 +118,38 @@ impl Runtime {
         }
     }
 
-    /// Returns whether the peer runs on Linux. It asks as `rpc:block_call/4` does, which runs the
-    /// function inside the server `rex`. Reading a socket option that only Linux has would be
-    /// simpler, but on OTP 25 an unknown option crashes a TLS connection.
-    async fn is_on_linux(&self, connection: &Connection) -> bool {
+    async fn ask_ticktime(&self, connection: &Connection) -> Option<Duration> {
+        let request = Term::atom("ticktime");
+        read_ticktime(&self.call_peer(connection, "net_kernel", request).await?)
+    }
+
+    /// Returns whether the peer runs on Linux, by reading a socket option that only Linux has.
+    async fn is_on_linux(&self, connection: &Connection) -> Option<bool> {
+        // Do not read the option over TLS if the peer may have OTP 25, where an unknown option
+        // crashes the connection. The first flag that rules out OTP 25 is one of OTP 28.
+        if self.tls().is_some() && !connection.has(Flags::ALTACT_SIG) {
+            return self.is_on_linux_by_rex(connection).await;
+        }
+        let length = Term::from(TCP_CA_NAME_MAX);
+        let request = raw_option("getopts", self.name(), TCP_CONGESTION, length);
+        let answer = self.call_peer(connection, "net_kernel", request).await?;
+        Some(names_an_algorithm(&answer) == Some(true))
+    }
+
+    /// Asks the peer for its operating system as `rpc:block_call/4` does, which runs the function
+    /// inside the server `rex`.
+    async fn is_on_linux_by_rex(&self, connection: &Connection) -> Option<bool> {
+        // Wait until an answer arrives quickly, which shows that little data waits for us. Unlike
+        // `net_kernel`, `rex` is suspended if it replies into a full buffer, and then serves
+        // nobody.
+        loop {
+            let begin = Instant::now();
+            self.ask_ticktime(connection).await?;
+            if begin.elapsed() < QUICK_ANSWER {
+                break;
+            }
+            sleep(FIRST_REQUEST).await;
+        }
         let request = Term::tuple([
             Term::atom("block_call"),
             Term::atom("erlang"),
@@ -129,11 +158,11 @@ impl Runtime {
             Term::Pid(self.pid().clone()),
         ]);
         let linux = Term::tuple(["unix", "linux"].map(Term::atom));
-        self.call_peer(connection, "rex", request).await == Some(linux)
+        Some(self.call_peer(connection, "rex", request).await? == linux)
     }
 
-    /// Calls the peer's registered `server`, and waits for its answer without a time limit. So a
-    /// peer that does not answer gets no further request.
+    /// Calls the peer's registered `server`, and waits for its answer without a time limit, so
+    /// that no request is repeated while it is unanswered.
     async fn call_peer(
         &self,
         connection: &Connection,
@@ -183,16 +212,21 @@ fn option_value(ticktime: Duration, has_watchdog: bool) -> [u8; 4] {
     (millis | 0x80).to_le_bytes()
 }
 
-/// Returns the request of `net_kernel:setopts/2` for the peer's connection to the node `own`.
-fn setopts(own: &NodeName, value: [u8; 4]) -> Term {
-    let option = Term::tuple([
-        Term::atom("raw"),
-        Term::from(IPPROTO_TCP),
-        Term::from(TCP_USER_TIMEOUT),
-        Term::Binary(value.to_vec().into()),
-    ]);
+/// Returns the request of `net_kernel:getopts/2` or `setopts/2`, which `function` names, for one
+/// TCP option of the peer's connection to the node `own`.
+fn raw_option(function: &'static str, own: &NodeName, number: i64, argument: Term) -> Term {
+    let (level, number) = (Term::from(IPPROTO_TCP), Term::from(number));
+    let option = Term::tuple([Term::atom("raw"), level, number, argument]);
     let own = Term::Atom(own.atom().clone());
-    Term::tuple([Term::atom("setopts"), own, Term::list([option])])
+    Term::tuple([Term::atom(function), own, Term::list([option])])
+}
+
+/// Returns whether `answer` is `{ok, [{raw, _, _, Name}]}`, where `Name` begins like that of an
+/// algorithm for congestion control, such as `cubic`. Another system may return a number there.
+fn names_an_algorithm(answer: &Term) -> Option<bool> {
+    let option = answer.as_tuple()?.get(1)?.as_list()?.first()?;
+    let name = option.as_tuple()?.get(3)?.as_binary()?;
+    Some(name.get(..2)?.iter().all(u8::is_ascii_lowercase))
 }
 
 #[cfg(test)]
@@ -212,6 +246,20 @@ mod tests {
             let excess = i64::from(i32::from_le_bytes(value)) - wanted.min(i32::MAX.into());
             prop_assert!((0..=128).contains(&excess), "{excess}");
             prop_assert!(i32::from_be_bytes(value) < 0);
+        }
+    }
+
+    #[test]
+    fn only_the_name_of_an_algorithm_means_linux() {
+        let is_linux = |text| names_an_algorithm(&Term::parse_erlang(text).unwrap()) == Some(true);
+        assert!(is_linux("{ok,[{raw,6,13,<<98,98,114,0,0,0,0,0>>}]}"));
+        for other in [
+            "{ok,[]}",
+            "{ok,[{raw,6,13,<<1,0,0,0>>}]}",
+            "{ok,[{raw,6,13,<<>>}]}",
+            "{error,enotsup}",
+        ] {
+            assert!(!is_linux(other), "{other}");
         }
     }
 
