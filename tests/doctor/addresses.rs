@@ -52,6 +52,12 @@ fn nodes_that_are_given_by_address_are_examined_under_their_own_names() {
             let examined = report.0["nodes"].as_array().unwrap().iter();
             let names = Vec::from_iter(examined.map(|node| &node["node"]));
             assert_eq!(names, ["shop@node0", "shop@node1"]);
+
+            // The guess for a node that is down has a dot, but is not reported as a long name.
+            nodes.pop().unwrap().stop();
+            let findings = doctor(&ground, &words).0["findings"].to_string();
+            assert!(findings.contains(&given[1].replace('=', "@")), "{findings}");
+            assert!(!findings.contains("name-form"), "{findings}");
         }
     });
 }

@@ -400,9 +400,9 @@ codes! {
             " shows what keeps the node busy",
         ),
         more: "The finding names what is unknown. No other finding is derived from the missing \
-            answers. A node encrypts each cookie or secret that it tells the doctor, and needs \
-            OTP's `crypto`, room for its atoms, and another cookie than `nocookie` for that. It \
-            never sends one in the clear.",
+            answers. A node encrypts each cookie or secret that it tells the doctor, and never \
+            sends one in the clear. It cannot do that if it lacks OTP's `crypto` or the free atoms \
+            to load it, or if its cookie is `nocookie`.",
     }
     DnsUnanswered = "dns-unanswered", Discovery, Fault {
         title: "The name servers do not answer",

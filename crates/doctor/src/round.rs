@@ -243,6 +243,7 @@ impl Doctor {
             pairs: self.wants(Section::Whole),
         };
         let (mut survey, recording, candidates) = Visits::survey(scope, begun).await;
+        survey.guessed = sources.guessed.clone();
         survey.expects_exesdb = sources.expects_exesdb;
         survey.is_gossip_authenticated = sources.is_gossip_authenticated;
         survey.gossip_also_at = sources.gossip_also_at.clone();

@@ -41,6 +41,7 @@ pub struct Sources {
     pub(super) hosts: BTreeMap<NodeName, String>,
     pub(super) remembered: Vec<(NodeName, Option<u16>)>,
     pub(super) untied: Vec<NodeName>,
+    pub(super) guessed: Vec<NodeName>,
     pub(super) via: Option<Via>,
     pub(super) expects_exesdb: bool,
     pub(super) is_gossip_authenticated: bool,
@@ -91,6 +92,14 @@ impl Sources {
     /// it for a port that a container publishes or a tunnel forwards.
     pub fn at(mut self, node: NodeName, host: &str) -> Sources {
         self.hosts.insert(node, host.to_owned());
+        self
+    }
+
+    /// Notes that the host in the name of `node` is only a guess, so that the name is not compared
+    /// with those of other nodes.
+    #[doc(hidden)]
+    pub fn guessed(mut self, node: NodeName) -> Sources {
+        self.guessed.push(node);
         self
     }
 

@@ -95,9 +95,13 @@ impl Examine {
                     .unwrap_or(peer.node);
             } else if !plan.text.contains('@') {
                 // Leave the name of any other node to `learn_names`, which has the settings for
-                // TLS. Until then, call the node after its address, and not after this host.
+                // TLS. Until then, name a node on another machine after its address.
+                let is_elsewhere = |host: &&String| {
+                    via.is_some() || !Route::addresses(host).into_iter().any(is_own_address)
+                };
                 let at_address = |host| NodeName::new(&format!("{}@{host}", peer.node.name())).ok();
-                peer.node = peer.host.as_ref().and_then(at_address).unwrap_or(peer.node);
+                let address = peer.host.as_ref().filter(is_elsewhere);
+                peer.node = address.and_then(at_address).unwrap_or(peer.node);
                 unnamed.push((index, plan.clone()));
             }
             // Dial the node on loopback if it runs on this host, but the host in its name resolves
@@ -152,6 +156,8 @@ impl Examine {
             }
             tls => tls,
         };
+        let guessed = unnamed.iter().map(|(index, _)| peers[*index].node.clone());
+        let sources = guessed.fold(sources, Sources::guessed);
         let unnamed = Vec::from_iter(unnamed.into_iter().map(|(index, plan)| {
             let route = Route::planned(&plan, Cookie::new(""), tls.clone(), via.clone());
             (index, route)

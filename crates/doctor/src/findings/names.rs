@@ -13,10 +13,11 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     let mut found = names_twice_in_heartbeats(&survey.heartbeats, &survey.nodes);
     // Compare long and short names only among the names that nodes really have. Unless the doctor
     // has connected under a name, leave it out if a node answered with another one, if a strategy
-    // may have made it up, or if the doctor has guessed it for a frozen node.
+    // may have made it up, or if we have guessed it for a frozen node or from an address.
     let is_real = |it: &&Examined| {
         let is_wanted = |other: &Examined| other.wants(&it.node, &survey.services);
-        let is_ours = it.is_frozen() && it.reach.passed.is_empty();
+        let is_ours =
+            it.is_frozen() && it.reach.passed.is_empty() || survey.guessed.contains(&it.node);
         it.is_connected()
             || it.real_name().is_none() && !is_ours && !survey.nodes.iter().any(is_wanted)
     };

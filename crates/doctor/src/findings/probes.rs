@@ -131,7 +131,7 @@ fn of_probe(probe: &Probe, all: &[Examined]) -> Option<Finding> {
             if !names.is_empty() {
                 seen += &format!(", but {}", names.join(", "));
             }
-            reach::unregistered(subject, seen)
+            reach::unregistered(subject, seen, !names.is_empty())
         }
     })
 }

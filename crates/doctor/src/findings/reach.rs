@@ -265,13 +265,16 @@ pub(super) fn from_other_node(
     finding.means("the node runs and this command reaches it, but the other node cannot dial it")
 }
 
-/// The EPMD that another node has asked does not know a node that runs.
-pub(super) fn unregistered(subject: Subject, seen: String) -> Finding {
+/// The EPMD that another node has asked does not know a node that runs. `has_listed` says that it
+/// has listed other nodes, which rules out that something else has answered in its place.
+pub(super) fn unregistered(subject: Subject, seen: String, has_listed: bool) -> Finding {
+    let mut remedy = "give all nodes the same ERL_EPMD_PORT, or the same -erl_epmd_port".to_owned();
+    if !has_listed {
+        remedy += &format!(". {OR_FIREWALL}");
+    }
     Finding::new(Code::NodeUnknown, subject, seen)
         .means("the node runs, but it uses another EPMD or none")
-        .remedy(format!(
-            "give all nodes the same ERL_EPMD_PORT, or the same -erl_epmd_port. {OR_FIREWALL}"
-        ))
+        .remedy(remedy)
 }
 
 /// Returns the port at which the nodes dial each other, if they use no EPMD.

@@ -197,8 +197,9 @@ fn is_other_application(node: &Examined, wish: &Wish, name: &NodeName, survey: &
     let own = &node.node;
     let is_likelier = |other: &Examined| {
         let real = other.real_name().unwrap_or_else(|| other.node.clone());
-        // Count a node that its EPMD has not confirmed only if `name` is on the host of `node`.
-        // Such a node's name is only our guess, and its host may have been retired.
+        // Require that EPMD has confirmed `other`, because its name is otherwise only our guess,
+        // and its host may have been retired. Do not require that if `name` is on the host of
+        // `node`, where the strategy finds other applications in any case.
         let exists = other.stopped().is_none_or(|(stage, _)| stage > Stage::Epmd);
         real.name() == own.name() && real != *own && (exists || name.host() == own.host())
     };

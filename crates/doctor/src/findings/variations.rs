@@ -227,6 +227,7 @@ fn rename(survey: &mut Survey, new: impl Fn(&NodeName) -> NodeName) {
     all(&mut survey.named);
     all(&mut survey.expected);
     all(&mut survey.untied);
+    all(&mut survey.guessed);
     all(&mut survey.departed);
     all(&mut survey.resolved_by_peers);
     all(&mut survey.behind_small_mtu);
@@ -257,6 +258,7 @@ fn copy(survey: &Survey) -> Survey {
         named: survey.named.clone(),
         expected: survey.expected.clone(),
         untied: survey.untied.clone(),
+        guessed: survey.guessed.clone(),
         has_wishes: survey.has_wishes,
         registered_instead: survey.registered_instead.clone(),
         other_clusters: survey.other_clusters.clone(),

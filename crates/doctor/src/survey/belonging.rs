@@ -79,6 +79,10 @@ struct Evidence {
     has_namesake: bool,
     refuses_cookie: bool,
     has_other_secret: bool,
+    /// The members' gossip secret is unknown, so `has_other_secret` only shows that the node's
+    /// secret is not ours. That still counts as a difference, because advice to a node of another
+    /// cluster does more harm than missing advice to a member. But the report does not claim more.
+    is_secret_unknown: bool,
     /// It gossips with another secret, address or port than a certain member.
     has_other_gossip: bool,
     /// It has no peer, no store and no strategy, while another node has a peer or a strategy.
@@ -100,6 +104,10 @@ impl Evidence {
         use Belonging::{Departed, Doubtful, Member, Stranger};
         let is_unwanted = self.is_unlisted && !self.is_dialled;
         let is_unrelated = is_unwanted && !self.is_heard && !self.has_namesake;
+        let (cookie_and_secret, gossip) = match self.is_secret_unknown {
+            true => (Difference::CookieAndUnreadable, Difference::Unreadable),
+            false => (Difference::CookieAndSecret, Difference::Gossip),
+        };
         match self {
             Self { is_named: true, .. } => Member(Tie::Named),
             Self { was_connected: true, has_stopped: true, is_heard: false, .. } if is_unwanted => {
@@ -107,7 +115,7 @@ impl Evidence {
             }
             Self { was_connected: true, is_untied: false, .. } => Member(Tie::WasConnected),
             Self { is_unlisted: true, refuses_cookie: true, has_other_secret: true, .. } => {
-                Stranger(Difference::CookieAndSecret)
+                Stranger(cookie_and_secret)
             }
             Self { refuses_cookie: true, is_beside_cluster: true, .. } if is_unrelated => {
                 Stranger(Difference::BasenameAndCookie)
@@ -119,7 +127,7 @@ impl Evidence {
             Self { is_dialled: true, has_namesake: true, .. } => Member(Tie::Linked),
             Self { is_silent: true, .. } => Member(Tie::Unsuspected),
             Self { has_namesake: false, .. } => Doubtful(Difference::Basename),
-            Self { has_other_gossip: true, .. } => Doubtful(Difference::Gossip),
+            Self { has_other_gossip: true, .. } => Doubtful(gossip),
             Self { has_own_peers: true, .. } => Doubtful(Difference::OwnPeers),
             _ => Member(Tie::Unsuspected),
         }
@@ -177,6 +185,7 @@ impl Evidence {
                 .any(|other| other.node.name() == name.name() && !other.lists(name)),
             refuses_cookie: refusing.contains(&name),
             has_other_secret,
+            is_secret_unknown: has_other_secret && survey.is_secret_unknown(),
             has_other_gossip: has_other_secret
                 || node
                     .filter(|_| has_answered)
@@ -325,8 +334,8 @@ fn gossip_differs(one: &Examined, other: &Examined) -> bool {
     !one.is_gossip_unknown() && !other.is_gossip_unknown() && settings(one) != settings(other)
 }
 
-/// Returns whether the heartbeats of the node `name` cannot be decrypted with the members' secret,
-/// or are unencrypted although an examined node has a gossip secret.
+/// Returns whether the heartbeats of the node `name` cannot be decrypted with any known secret, or
+/// are unencrypted although an examined node has a gossip secret.
 fn has_other_secret(name: &NodeName, address: Option<IpAddr>, survey: &Survey) -> bool {
     let all = survey.nodes.iter();
     let mut gossip = all.filter_map(|node| node.facts.as_ref()?.gossip.as_ref());
@@ -335,8 +344,7 @@ fn has_other_secret(name: &NodeName, address: Option<IpAddr>, survey: &Survey) -
     }
     let is_encrypted = |reason| matches!(reason, Reason::OtherSecret | Reason::NoSecret);
     let mut unreadable = survey.heartbeats.unreadable().iter();
-    !survey.is_secret_unknown()
-        && unreadable.any(|row| is_encrypted(row.reason) && address == Some(row.source))
+    unreadable.any(|row| is_encrypted(row.reason) && address == Some(row.source))
 }
 
 #[cfg(test)]
@@ -361,6 +369,7 @@ mod tests {
             has_namesake: has("namesake"),
             refuses_cookie: has("cookie"),
             has_other_secret: has("secret"),
+            is_secret_unknown: has("unknown"),
             has_other_gossip: has("secret"),
             is_standalone: has("standalone"),
             is_beside_cluster: !has("no-cluster"),
@@ -393,6 +402,7 @@ mod tests {
             ("namesake cookie secret", Stranger(CookieAndSecret)),
             ("namesake heard cookie peers", Doubtful(OwnPeers)),
             ("namesake secret", Doubtful(Gossip)),
+            ("namesake secret unknown", Doubtful(Unreadable)),
             // Another application shares the host.
             ("cookie", Stranger(BasenameAndCookie)),
             ("standalone", Stranger(BasenameAndNoDiscovery)),

@@ -75,6 +75,8 @@ pub struct Survey {
     /// The nodes that do not answer the running node that takes the survey, and whose host does not
     /// answer its EPMD lookup either.
     pub(crate) on_silent_hosts: Vec<NodeName>,
+    /// The named nodes whose host part is only a guess, because the user has not written one.
+    pub(crate) guessed: Vec<NodeName>,
     /// The addresses on which we could not listen for heartbeats.
     pub(crate) not_listening: Vec<ListenError>,
     /// What the gossip sockets of the nodes sent and received while we listened.
@@ -116,8 +118,9 @@ impl Survey {
 
     /// Returns whether the members may have a gossip secret that the doctor does not know: one has
     /// left its settings unknown, and none has told them or has sent a readable heartbeat.
-    /// Heartbeats that cannot be decrypted are then no sign that their sender differs from the
-    /// members. A running node is exempt, because it has the secret in its own settings.
+    /// Heartbeats that cannot be decrypted are then no proof that their sender differs from the
+    /// members. Returns false if a guest takes the survey, because its own settings have the
+    /// secret.
     pub(crate) fn is_secret_unknown(&self) -> bool {
         let shows_secret = |node: &Examined| {
             let has_told = node.facts.iter().any(|facts| facts.gossip.is_some());

@@ -7,14 +7,15 @@
 %   {clear, Value}          Value contains no secret
 %   {sealed, Salt, Bytes}   the encrypted external format of a Value that contains one
 %   no_crypto | no_atoms    Value contains a secret, and this node cannot encrypt it
-%   nocookie                Value contains a secret, and the cookie is no key, because it is public
+%   nocookie                Value contains a secret, and everybody knows the cookie
 %   failed                  the question has raised an error
 %
 % The script catches every error, because a stack trace has the arguments of calls. It has no funs
 % and no bit syntax, because evaluating those loads modules, and the code server may hang.
 
 % Proven is the cookie that the visitor has proven in its handshake. Read it only once, because each
-% reading waits for the server auth, which takes long on an overloaded node.
+% reading waits for the auth server, which takes long on an overloaded node. If the reading fails,
+% Proven is not an atom, and so each question fails.
 Proven = try erlang:get_cookie(Visitor) catch _:_ -> {failed} end,
 [try
      true = is_atom(Proven),

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use std::time::Instant;
 
-use super::{Fault, Scenario, Variation, address, check};
+use super::{Discovery, Fault, Scenario, Variation, address, check};
 use crate::code::Code;
 use crate::gossip::Codec;
 use crate::heartbeats::{Candidate, Candidates, Table};
@@ -24,8 +24,8 @@ enum Withheld {
     Cookies,
 }
 
-/// Returns the survey of `scenario` with all cookies and sockets, in which the nodes of the bits of
-/// `mask` have `withheld` something. The command has the gossip secret `own_secret`.
+/// Returns the survey of `scenario` with all cookies and sockets. Node number `n` has `withheld`
+/// something if bit `n` of `mask` is set. The command has the gossip secret `own_secret`.
 fn survey(scenario: Scenario, own_secret: Option<&str>, withheld: Withheld, mask: u32) -> Survey {
     let name = |at| scenario.name(at, Variation::default());
     let mut survey = scenario.survey(Variation::default());
@@ -88,7 +88,8 @@ fn heartbeats(scenario: Scenario, own_secret: Option<&str>, survey: &Survey) -> 
 }
 
 /// Returns what `doctor` and `validate` say is wrong with the nodes' gossip settings and cookies.
-/// It does not say of which nodes, because fewer known values can have another majority.
+/// It leaves out which nodes are blamed, because a value that becomes unknown can shift the
+/// majority.
 fn claims(survey: &Survey) -> BTreeSet<&'static str> {
     let mut claims = BTreeSet::new();
     for finding in crate::findings::all(survey) {
@@ -107,8 +108,7 @@ fn claims(survey: &Survey) -> BTreeSet<&'static str> {
     for node in &survey.nodes {
         claims.extend(match judge(&node.node) {
             Belonging::Stranger(Difference::CookieAndSecret) => Some("secret"),
-            // A secret that differs is a true reason for this doubt.
-            Belonging::Doubtful(Difference::Gossip) if !claims.contains("secret") => Some("doubt"),
+            Belonging::Doubtful(Difference::Gossip) => Some("other settings"),
             _ => None,
         });
     }
@@ -130,9 +130,9 @@ fn what_is_unknown_adds_no_claim_about_gossip_settings_cookies_or_secrets() {
         }
         for own_secret in [None, Some("ours"), Some("wrong")] {
             let mut allowed = claims(&survey(scenario, own_secret, Cookies, 0));
-            // Two groups that really differ may be in doubt, whichever of them is unknown.
+            // If secrets really differ, it is also true that a node has other gossip settings.
             if allowed.contains("secret") {
-                allowed.insert("doubt");
+                allowed.insert("other settings");
             }
             for withheld in [BusyGossip, GossipSettings, Cookies] {
                 for mask in 1..1 << scenario.count() {
@@ -145,4 +145,24 @@ fn what_is_unknown_adds_no_claim_about_gossip_settings_cookies_or_secrets() {
         }
         None
     });
+}
+
+/// Advice to give such a node our cookie would merge two clusters.
+#[test]
+fn another_cluster_stays_one_while_the_members_secret_is_unknown() {
+    let scenario = |fault| Scenario {
+        discovery: Discovery::Multicast,
+        fault,
+        sizes: [2, 3],
+        named_groups: 1,
+    };
+    for withheld in [Withheld::BusyGossip, Withheld::GossipSettings] {
+        let mut survey = survey(scenario(Fault::Cookie), None, withheld, 0b11);
+        survey.heartbeats = heartbeats(scenario(Fault::Secret), None, &survey);
+        let verdict = judge(&survey)(&survey.nodes[2].node);
+        assert_eq!(
+            verdict,
+            Belonging::Stranger(Difference::CookieAndUnreadable)
+        );
+    }
 }
