@@ -103,17 +103,16 @@ fn without_tls_rex_is_not_asked() {
 const IMITATE_MACOS: &str = "Process.unregister(:rex); Process.register(spawn(fn -> receive do \
     {:\"$gen_call\", from, _} -> GenServer.reply(from, {:unix, :darwin}) end end), :rex)";
 
-/// Suspends `net_kernel` for a while when a hidden node connects, and then records whether `rex` is
-/// still waiting for its call.
-const DELAY_FIRST_ANSWER: &str = "test = self(); spawn(fn -> \
-    send(test, :net_kernel.monitor_nodes(true, node_type: :hidden)); \
-    receive do {:nodeup, _, _} -> :sys.suspend(:net_kernel) end; Process.sleep(6000); \
-    :sys.resume(:net_kernel); Process.sleep(300); \
-    :persistent_term.put(:is_unasked, is_pid(Process.whereis(:rex))) end); \
-    receive do :ok -> :ok end";
+/// Makes `net_kernel` take over a second for each of its next three answers to `ticktime`. At the
+/// third, it records whether `rex` is still waiting for its call.
+const DELAY_THREE_ANSWERS: &str = ":sys.install(:net_kernel, {fn \
+    3, {:in, {_, _, :ticktime}}, _ -> \
+    :persistent_term.put(:is_unasked, is_pid(Process.whereis(:rex))); Process.sleep(1100); :done; \
+    count, {:in, {_, _, :ticktime}}, _ -> Process.sleep(1100); count + 1; \
+    count, _, _ -> count end, 1})";
 
 #[test]
-fn over_tls_a_release_before_28_is_asked_for_its_system_once_it_answers_quickly() {
+fn over_tls_a_release_before_27_1_is_asked_for_its_system_once_it_answers_quickly() {
     let test = |otp: Otp| -> Result<(), Missing> {
         let (host, certificates) = (
             Loopback::new(&otp, COOKIE, LONG_LIMIT)?,
@@ -122,12 +121,13 @@ fn over_tls_a_release_before_28_is_asked_for_its_system_once_it_answers_quickly(
         let options = host.beam_options(APP).net_ticktime(TICKTIME);
         let mut app = BeamNode::start(options.erl(&tls_flags(&optfile(&certificates)?)))?;
         app.value(IMITATE_MACOS);
-        app.value(DELAY_FIRST_ANSWER);
+        app.value(DELAY_THREE_ANSWERS);
         let tls = TlsOptions::new().verify(Verify::None).load().unwrap();
         let connect = beamlink::connect(APP).epmd_port(host.epmd.port()).tls(tls);
         let visitor = host.run(connect.cookie(COOKIE).into_future()).unwrap();
-        if otp.version().as_str() >= "28" {
+        if otp.version().as_str() >= "27.1" {
             await_timeout(&mut app, visitor.name(), 2 * TICKTIME, LONG_LIMIT);
+            assert_ne!(app.value("Process.whereis(:rex)"), "nil");
             return Ok(());
         }
         app.wait_until(":persistent_term.get(:is_unasked, nil)", "true", LONG_LIMIT);

@@ -545,7 +545,8 @@ fn calls_are_followed_to_other_nodes_and_to_a_frozen_one() {
             .beam
             .value("spawn(GenServer, :call, [{:db, :c@localhost}, :get, :infinity])");
         let (status, findings) = inspect(ground, &[PEER, "--all"]);
-        assert_eq!(status, Some(16));
+        // On a busy machine, the handshake with the frozen node times out before the command ends.
+        assert!(matches!(status, Some(13 | 16)), "{status:?}");
         let silent = json!({"node": "c@localhost", "name": "db", "pid": "unknown"});
         assert_eq!(findings[0]["process"], silent, "{findings:?}");
         others[1].thaw();

@@ -95,11 +95,11 @@ impl Sources {
         self
     }
 
-    /// Notes that the host in the name of `node` is only a guess, so that the name is not compared
+    /// Sets the nodes whose names have a host that is only a guess. Such a name is not compared
     /// with those of other nodes.
     #[doc(hidden)]
-    pub fn guessed(mut self, node: NodeName) -> Sources {
-        self.guessed.push(node);
+    pub fn guessed(mut self, nodes: Vec<NodeName>) -> Sources {
+        self.guessed = nodes;
         self
     }
 

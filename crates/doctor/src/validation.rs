@@ -516,6 +516,21 @@ mod tests {
         three.facts.as_mut().unwrap().gossip.as_mut().unwrap().port = 45892;
         let seen = gossip_check(&[&one, &two, &three], None).seen;
         assert_eq!(seen, "a@h has port 45892 open, not 45900");
+
+        // Unknown settings are no fault, whichever nodes have them.
+        for (gossips, mask) in (1..8).flat_map(|mask| [(Some(true), mask), (None, mask)]) {
+            let nodes = [0, 1, 2].map(|bit| {
+                let mut node = one.clone();
+                let facts = node.facts.as_mut().unwrap();
+                if mask & (1 << bit) != 0 {
+                    (facts.gossips, facts.gossip) = (gossips, None);
+                }
+                node
+            });
+            let check = gossip_check(&nodes.each_ref(), None);
+            assert_ne!(check.outcome, Outcome::Failed, "{check:?}");
+            assert_ne!(check.seen, "no node gossips");
+        }
     }
 
     #[test]

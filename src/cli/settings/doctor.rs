@@ -156,8 +156,6 @@ impl Examine {
             }
             tls => tls,
         };
-        let guessed = unnamed.iter().map(|(index, _)| peers[*index].node.clone());
-        let sources = guessed.fold(sources, Sources::guessed);
         let unnamed = Vec::from_iter(unnamed.into_iter().map(|(index, plan)| {
             let route = Route::planned(&plan, Cookie::new(""), tls.clone(), via.clone());
             (index, route)
@@ -228,6 +226,11 @@ impl Examine {
             self.doctor.nodes[index].0 = name.clone();
             self.named[index].node = name;
         }
+        let guessed = self
+            .unnamed
+            .iter()
+            .map(|(index, _)| self.named[*index].node.clone());
+        self.sources = self.sources.clone().guessed(guessed.collect());
     }
 }
 

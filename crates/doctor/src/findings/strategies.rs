@@ -197,9 +197,8 @@ fn is_other_application(node: &Examined, wish: &Wish, name: &NodeName, survey: &
     let own = &node.node;
     let is_likelier = |other: &Examined| {
         let real = other.real_name().unwrap_or_else(|| other.node.clone());
-        // Require that EPMD has confirmed `other`, because its name is otherwise only our guess,
-        // and its host may have been retired. Do not require that if `name` is on the host of
-        // `node`, where the strategy finds other applications in any case.
+        // If `name` is on another host than `node`, count `other` only if its EPMD has confirmed
+        // it. Its name is otherwise only our guess, and its host may have been retired.
         let exists = other.stopped().is_none_or(|(stage, _)| stage > Stage::Epmd);
         real.name() == own.name() && real != *own && (exists || name.host() == own.host())
     };

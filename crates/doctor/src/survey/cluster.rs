@@ -119,7 +119,7 @@ impl Survey {
     /// Returns whether the members may have a gossip secret that the doctor does not know: one has
     /// left its settings unknown, and none has told them or has sent a readable heartbeat.
     /// Heartbeats that cannot be decrypted are then no proof that their sender differs from the
-    /// members. Returns false if a guest takes the survey, because its own settings have the
+    /// members. Returns false if a running node takes the survey, because its own settings have the
     /// secret.
     pub(crate) fn is_secret_unknown(&self) -> bool {
         let shows_secret = |node: &Examined| {

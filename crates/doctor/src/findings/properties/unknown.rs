@@ -10,8 +10,6 @@ use crate::code::Code;
 use crate::gossip::Codec;
 use crate::heartbeats::{Candidate, Candidates, Table};
 use crate::survey::{Belonging, Cause, Difference, Other, Survey, Topic, judge};
-use crate::term::Port;
-use crate::validation::{Outcome, gossip_check, members};
 use crate::{Cookie, GossipSecret};
 
 /// The ways in which a node leaves something unknown.
@@ -24,7 +22,7 @@ enum Withheld {
     Cookies,
 }
 
-/// Returns the survey of `scenario` with all cookies and sockets. Node number `n` has `withheld`
+/// Returns the survey of `scenario` with all cookies. Node number `n` has `withheld`
 /// something if bit `n` of `mask` is set. The command has the gossip secret `own_secret`.
 fn survey(scenario: Scenario, own_secret: Option<&str>, withheld: Withheld, mask: u32) -> Survey {
     let name = |at| scenario.name(at, Variation::default());
@@ -34,13 +32,6 @@ fn survey(scenario: Scenario, own_secret: Option<&str>, withheld: Withheld, mask
         let Some(facts) = &mut node.facts else {
             continue;
         };
-        if let Some(gossip) = &mut facts.gossip {
-            gossip.socket = Some(Port {
-                node: node.node.atom().clone(),
-                id: 1,
-                creation: 1,
-            });
-        }
         let gaps = &mut survey.services.get_mut(&node.node).unwrap().gaps.0;
         facts.cookie = Some(Cookie::new("ours"));
         match withheld {
@@ -87,7 +78,7 @@ fn heartbeats(scenario: Scenario, own_secret: Option<&str>, survey: &Survey) -> 
     table
 }
 
-/// Returns what `doctor` and `validate` say is wrong with the nodes' gossip settings and cookies.
+/// Returns what the doctor says is wrong with the nodes' gossip settings and cookies.
 /// It leaves out which nodes are blamed, because a value that becomes unknown can shift the
 /// majority.
 fn claims(survey: &Survey) -> BTreeSet<&'static str> {
@@ -111,9 +102,6 @@ fn claims(survey: &Survey) -> BTreeSet<&'static str> {
             Belonging::Doubtful(Difference::Gossip) => Some("other settings"),
             _ => None,
         });
-    }
-    if gossip_check(&members(&survey.nodes), None).outcome == Outcome::Failed {
-        claims.insert("validate");
     }
     claims
 }

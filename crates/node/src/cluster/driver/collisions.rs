@@ -84,9 +84,9 @@ impl Driver {
             self.epmd_port, self.dist_port
         );
         if self.gossip.is_some() {
-            warning += ". While it is refused, this node asks to be dialled only every 30 s, so it \
-                usually gets in by itself within 90 s. If you cannot open the ports, stop \
-                announcing it with --no-gossip";
+            warning += ". This node now asks to be dialled only every 30 s, so it usually gets in \
+                by itself within 90 s. If you cannot open the ports, you can also stop announcing \
+                this node with --no-gossip";
             if !self.has_named {
                 warning += &format!(" --peer {}", quoted(peer.as_str()));
             }

@@ -91,8 +91,8 @@ impl Runtime {
         }
     }
 
-    /// Sets the user timeout, and again whenever its value changes. Returns `None` at once unless
-    /// the peer says that it runs on Linux.
+    /// Sets the user timeout once the peer has shown that it runs on Linux, and again whenever its
+    /// value changes. Returns only if there is nothing more to do.
     async fn update_user_timeout(
         &self,
         connection: &Connection,
@@ -106,10 +106,10 @@ impl Runtime {
             let value = option_value((*ticktime.borrow_and_update())?, has_watchdog);
             if current.replace(value) != Some(value) {
                 let value = Term::Binary(value.to_vec().into());
-                let request = raw_option("setopts", self.name(), TCP_USER_TIMEOUT, value);
+                let option = raw_option(TCP_USER_TIMEOUT, value);
                 // Ignore the answer. If the peer refuses the option, the connection works as
                 // before.
-                self.call_peer(connection, "net_kernel", request).await;
+                self.call_options(connection, "setopts", [option]).await;
             }
             tokio::select! {
                 changed = ticktime.changed() => changed.ok()?,
@@ -125,15 +125,19 @@ impl Runtime {
 
     /// Returns whether the peer runs on Linux, by reading a socket option that only Linux has.
     async fn is_on_linux(&self, connection: &Connection) -> Option<bool> {
-        // Do not read the option over TLS if the peer may have OTP 25, where an unknown option
-        // crashes the connection. The first flag that rules out OTP 25 is one of OTP 28.
-        if self.tls().is_some() && !connection.has(Flags::ALTACT_SIG) {
-            return self.is_on_linux_by_rex(connection).await;
+        // Over TLS, ask for `read_ahead` first. Some releases before OTP 27.1 crash the connection
+        // if the system lacks a raw option. They do not know `read_ahead`, so they return an error
+        // before they get to the raw option.
+        let guard = self.tls().map(|_| Term::atom("read_ahead"));
+        let is_guarded = guard.is_some();
+        let congestion = raw_option(TCP_CONGESTION, Term::from(TCP_CA_NAME_MAX));
+        let options = guard.into_iter().chain([congestion]);
+        let answer = self.call_options(connection, "getopts", options).await?;
+        match answer.as_tuple()?.last()?.as_list() {
+            Some(options) => Some(options.iter().any(names_an_algorithm)),
+            None if is_guarded => self.is_on_linux_by_rex(connection).await,
+            None => None,
         }
-        let length = Term::from(TCP_CA_NAME_MAX);
-        let request = raw_option("getopts", self.name(), TCP_CONGESTION, length);
-        let answer = self.call_peer(connection, "net_kernel", request).await?;
-        Some(names_an_algorithm(&answer) == Some(true))
     }
 
     /// Asks the peer for its operating system as `rpc:block_call/4` does, which runs the function
@@ -161,8 +165,21 @@ impl Runtime {
         Some(self.call_peer(connection, "rex", request).await? == linux)
     }
 
+    /// Does what `net_kernel:getopts/2` or `setopts/2`, which `function` names, does on the peer
+    /// for its end of `connection`.
+    async fn call_options(
+        &self,
+        connection: &Connection,
+        function: &'static str,
+        options: impl IntoIterator<Item = Term>,
+    ) -> Option<Term> {
+        let own = Term::Atom(self.name().atom().clone());
+        let request = Term::tuple([Term::atom(function), own, Term::list(options)]);
+        self.call_peer(connection, "net_kernel", request).await
+    }
+
     /// Calls the peer's registered `server`, and waits for its answer without a time limit, so
-    /// that no request is repeated while it is unanswered.
+    /// that requests do not pile up at a server that hangs.
     async fn call_peer(
         &self,
         connection: &Connection,
@@ -212,21 +229,19 @@ fn option_value(ticktime: Duration, has_watchdog: bool) -> [u8; 4] {
     (millis | 0x80).to_le_bytes()
 }
 
-/// Returns the request of `net_kernel:getopts/2` or `setopts/2`, which `function` names, for one
-/// TCP option of the peer's connection to the node `own`.
-fn raw_option(function: &'static str, own: &NodeName, number: i64, argument: Term) -> Term {
+/// Returns the TCP option `number`. `argument` is its value, or for reading it the value's length.
+fn raw_option(number: i64, argument: Term) -> Term {
     let (level, number) = (Term::from(IPPROTO_TCP), Term::from(number));
-    let option = Term::tuple([Term::atom("raw"), level, number, argument]);
-    let own = Term::Atom(own.atom().clone());
-    Term::tuple([Term::atom(function), own, Term::list([option])])
+    Term::tuple([Term::atom("raw"), level, number, argument])
 }
 
-/// Returns whether `answer` is `{ok, [{raw, _, _, Name}]}`, where `Name` begins like that of an
-/// algorithm for congestion control, such as `cubic`. Another system may return a number there.
-fn names_an_algorithm(answer: &Term) -> Option<bool> {
-    let option = answer.as_tuple()?.get(1)?.as_list()?.first()?;
-    let name = option.as_tuple()?.get(3)?.as_binary()?;
-    Some(name.get(..2)?.iter().all(u8::is_ascii_lowercase))
+/// Returns whether `option` is `{raw, _, _, Name}`, where `Name` begins like that of an algorithm
+/// for congestion control, such as `cubic`. Another system may return a number there.
+fn names_an_algorithm(option: &Term) -> bool {
+    let name = option
+        .as_tuple()
+        .and_then(|parts| parts.get(3)?.as_binary()?.get(..2));
+    name.is_some_and(|name| name.iter().all(u8::is_ascii_lowercase))
 }
 
 #[cfg(test)]
@@ -251,13 +266,12 @@ mod tests {
 
     #[test]
     fn only_the_name_of_an_algorithm_means_linux() {
-        let is_linux = |text| names_an_algorithm(&Term::parse_erlang(text).unwrap()) == Some(true);
-        assert!(is_linux("{ok,[{raw,6,13,<<98,98,114,0,0,0,0,0>>}]}"));
+        let is_linux = |text| names_an_algorithm(&Term::parse_erlang(text).unwrap());
+        assert!(is_linux("{raw,6,13,<<98,98,114,0,0,0,0,0>>}"));
         for other in [
-            "{ok,[]}",
-            "{ok,[{raw,6,13,<<1,0,0,0>>}]}",
-            "{ok,[{raw,6,13,<<>>}]}",
-            "{error,enotsup}",
+            "{raw,6,13,<<1,0,0,0>>}",
+            "{raw,6,13,<<>>}",
+            "{read_ahead,false}",
         ] {
             assert!(!is_linux(other), "{other}");
         }
