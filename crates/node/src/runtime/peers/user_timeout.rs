@@ -197,13 +197,8 @@ impl Runtime {
             Term::tuple([Term::atom("$gen_call"), from, request])
         };
         let server = Item::from((server, &connection.info().name));
-        match self
-            .open_call(self, server, message)
-            .await
-            .ok()?
-            .end()
-            .await
-        {
+        let call = self.open_call(self, server, message).await.ok()?;
+        match call.end().await {
             CallEnd::Answer(answer) => answer.term().ok(),
             _ => None,
         }
