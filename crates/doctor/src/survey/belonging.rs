@@ -81,7 +81,7 @@ struct Evidence {
     has_other_secret: bool,
     /// The members' gossip secret is unknown, so `has_other_secret` only shows that the node's
     /// secret is not ours. That still counts as a difference, because advice to a node of another
-    /// cluster does more harm than missing advice to a member. The reason then says only that we
+    /// cluster does more harm than missing advice to a member. The report then says only that we
     /// cannot decrypt the node's heartbeats.
     is_secret_unknown: bool,
     /// It gossips with another secret, address or port than a certain member.

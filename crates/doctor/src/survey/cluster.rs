@@ -119,8 +119,8 @@ impl Survey {
     /// Returns whether the members may have a gossip secret that the doctor does not know: one has
     /// left its settings unknown, and none has told them or has sent a readable heartbeat.
     /// Heartbeats that cannot be decrypted are then no proof that their sender differs from the
-    /// members. Returns false if a running node takes the survey, because its own settings have the
-    /// secret.
+    /// members. Returns false if the survey is that of a beamlink node in the cluster, because its
+    /// own settings have the secret.
     pub(crate) fn is_secret_unknown(&self) -> bool {
         let shows_secret = |node: &Examined| {
             let has_told = node.facts.iter().any(|facts| facts.gossip.is_some());

@@ -165,8 +165,8 @@ impl<'a> RawAtom<'a> {
 }
 
 /// Finds the value of `node` in a heartbeat that begins with [`PREFIX`]. A guest that is not
-/// visible yet, or that `nok` keeps out, puts its name as a binary under the key [`GUEST`]: that
-/// name is returned then, and `node` may be missing.
+/// visible yet, or that does not want to be dialled at the moment, puts its name as a binary under
+/// the key [`GUEST`]: that name is returned then, and `node` may be missing.
 ///
 /// As libcluster 3.5.0 does, this takes maps with further keys, and bytes behind the term. Those
 /// keys and values may be any data, but no pids or funs.

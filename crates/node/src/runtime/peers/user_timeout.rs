@@ -92,7 +92,7 @@ impl Runtime {
     }
 
     /// Sets the user timeout once the peer has shown that it runs on Linux, and again whenever its
-    /// value changes. Returns only if there is nothing more to do.
+    /// value changes. Returns only if the peer is not on Linux, or has refused to tell.
     async fn update_user_timeout(
         &self,
         connection: &Connection,
@@ -125,9 +125,9 @@ impl Runtime {
 
     /// Returns whether the peer runs on Linux, by reading a socket option that only Linux has.
     async fn is_on_linux(&self, connection: &Connection) -> Option<bool> {
-        // Over TLS, ask for `read_ahead` first. Some releases before OTP 27.1 crash the connection
-        // if the system lacks a raw option. They do not know `read_ahead`, so they return an error
-        // before they get to the raw option.
+        // Over TLS, ask for `read_ahead` first, because OTP 25 and 26.0 crash the connection if the
+        // system lacks a raw option. All releases before 27.1 refuse `read_ahead` without reading
+        // further, and we then ask `rex` instead.
         let guard = self.tls().map(|_| Term::atom("read_ahead"));
         let is_guarded = guard.is_some();
         let congestion = raw_option(TCP_CONGESTION, Term::from(TCP_CA_NAME_MAX));
@@ -165,8 +165,8 @@ impl Runtime {
         Some(self.call_peer(connection, "rex", request).await? == linux)
     }
 
-    /// Does what `net_kernel:getopts/2` or `setopts/2`, which `function` names, does on the peer
-    /// for its end of `connection`.
+    /// Reads or sets socket options on the peer's end of `connection`. `function` is `getopts` or
+    /// `setopts`, as in the module `net_kernel`.
     async fn call_options(
         &self,
         connection: &Connection,
@@ -224,7 +224,7 @@ fn option_value(ticktime: Duration, has_watchdog: bool) -> [u8; 4] {
     (millis | 0x80).to_le_bytes()
 }
 
-/// Returns the TCP option `number`. `argument` is its value, or for reading it the value's length.
+/// Returns the TCP option `number`. `argument` is the value to set, or the number of bytes to read.
 fn raw_option(number: i64, argument: Term) -> Term {
     let (level, number) = (Term::from(IPPROTO_TCP), Term::from(number));
     Term::tuple([Term::atom("raw"), level, number, argument])
