@@ -290,6 +290,40 @@ fn a_beam_calls_what_was_exported_and_nothing_else() {
     });
 }
 
+/// Pow deletes its Mnesia schema if a new node answers anything but `nil` for an unknown name.
+#[test]
+fn elixir_looks_up_a_name_as_on_a_beam_unless_the_program_exports_that() {
+    with_each(|ground| {
+        for module in ["Process", "GenServer"] {
+            let ask = |name: &str| format!(":rpc.call(rust, {module}, :whereis, [{name}])");
+            for name in [":nobody", "Pow.Cache", "nil", ":undefined"] {
+                ground.expect(&ask(name), "nil");
+            }
+            let rex = ":rpc.call(rust, :erlang, :whereis, [:rex])";
+            ground.expect(
+                &format!("is_pid({rex}) and {} == {rex}", ask(":rex")),
+                "true",
+            );
+            let reason = if module == "Process" {
+                "badarg"
+            } else {
+                "undef"
+            };
+            ground.expect_match(
+                &ask("1"),
+                &format!("{{:badrpc, {{:EXIT, {{:{reason}, _}}}}}}"),
+            );
+        }
+        for call in ["Application, :get_env, [:a, :b]", "Node, :self, []"] {
+            let undef = "{:badrpc, {:EXIT, {:undef, _}}}";
+            ground.expect_match(&format!(":rpc.call(rust, {call})"), undef);
+        }
+        let node = ground.node();
+        node.export("Elixir.Process", "whereis", |(_,): (Term,)| Ok(7));
+        ground.expect(":rpc.call(rust, Process, :whereis, [:nobody])", "7");
+    });
+}
+
 #[test]
 fn a_function_that_is_taken_back_is_gone() {
     with_each(|ground| {

@@ -1,4 +1,4 @@
-//! What tools ask of every node in `Node.list()`: the few functions of `erlang`, `application`, `code` and `net_kernel`
+//! What tools and libraries ask of every node in `Node.list()`: the few functions of OTP and Elixir
 //! that a node without a BEAM can answer sensibly. All else is `undef`.
 
 use std::num::NonZero;
@@ -74,6 +74,26 @@ pub(super) fn call(
         _ => return None,
     };
     Some(Ok(value))
+}
+
+/// Calls one of the two Elixir functions that look up a name. Returns `None` for all others.
+pub(super) fn call_elixir(
+    runtime: &Runtime,
+    module: &str,
+    function: &str,
+    arguments: &[Term],
+) -> Option<Result<Term, BadArgument>> {
+    // Answer these two, because libraries such as Pow take any result but `nil`, even an error, for
+    // a running member. Add no others: for functions such as `Application.get_env/2` and
+    // `Node.self/0`, `undef` is what keeps a guest out of an application's work.
+    match (module, function, arguments) {
+        ("Elixir.Process" | "Elixir.GenServer", "whereis", [Term::Atom(name)]) => {
+            let pid = runtime.whereis(name);
+            Some(Ok(pid.map_or(Term::atom("nil"), Term::Pid)))
+        }
+        ("Elixir.Process", "whereis", [_]) => Some(Err(BadArgument)),
+        _ => None,
+    }
 }
 
 fn own_name(runtime: &Runtime) -> Term {

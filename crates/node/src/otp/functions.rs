@@ -308,7 +308,8 @@ impl Functions {
                 return exported.run(process, key, arguments).await;
             }
         }
-        match answer {
+        // Try Elixir's functions last, so that an export of a starting program takes precedence.
+        match answer.or_else(|| erlang::call_elixir(runtime, module.as_str(), name, &arguments)) {
             Some(Ok(value)) => Outcome::Value(value),
             failed => Outcome::Error {
                 reason: Term::atom(if failed.is_some() { "badarg" } else { "undef" }),
