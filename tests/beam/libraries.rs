@@ -31,6 +31,7 @@ fn join_warns_once_of_each_library_that_counts_guests() {
         let mut nodes = ground.cluster(2, ENCRYPTED);
         for node in &mut nodes {
             pretend(node, "horde", "Elixir.App.Horde.NodeListener");
+            pretend(node, "ecron", "ecron_monitor");
             pretend(node, "cachex", "sessions_router");
             node.value("Process.register(spawn(fn -> Process.sleep(:infinity) end), :sessions)");
         }
@@ -53,7 +54,7 @@ fn join_warns_once_of_each_library_that_counts_guests() {
             .filter_map(|event| event["library"].as_str())
             .collect();
         libraries.sort_unstable();
-        assert_eq!(libraries, ["Cachex", "Horde", "Quantum"]);
+        assert_eq!(libraries, ["Cachex", "Horde", "Quantum", "ecron"]);
         let horde = warnings_of_visible
             .iter()
             .find(|event| event["library"] == "Horde");

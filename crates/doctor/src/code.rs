@@ -1029,8 +1029,8 @@ codes! {
         means: "the guest does not run the application, so that work is lost",
         remedy: "join as a hidden node (--hidden), or with a name that the library ignores \
             (--name)",
-        more: "Horde, Quantum, libring, Cachex and Swarm are recognized by their registered \
-            names. See docs/SAFETY.md.",
+        more: "Horde, Quantum, ecron, libring, Cachex and Swarm are recognized by their \
+            registered names. See docs/SAFETY.md.",
     }
     HiddenMember = "hidden-member", Whole, Hint {
         title: "A hidden node works as a member",

@@ -39,15 +39,18 @@ pub enum Library {
     Cachex,
     /// Swarm: it asks every connected node whether Swarm runs there, and logs a warning if not.
     Swarm,
+    /// ecron with global jobs, which crashes when a visible node does not run ecron.
+    Ecron,
 }
 
 impl Library {
-    const ALL: [Library; 5] = [
+    const ALL: [Library; 6] = [
         Library::Horde,
         Library::Quantum,
         Library::Libring,
         Library::Cachex,
         Library::Swarm,
+        Library::Ecron,
     ];
 
     /// The name of its OTP application.
@@ -58,6 +61,7 @@ impl Library {
             Library::Libring => "libring",
             Library::Cachex => "cachex",
             Library::Swarm => "swarm",
+            Library::Ecron => "ecron",
         }
     }
 
@@ -78,6 +82,8 @@ impl Library {
                 .strip_suffix("_router")
                 .is_some_and(|cache| registered.contains(&cache)),
             Library::Swarm => name == "Elixir.Swarm.Tracker",
+            // Look for the monitor, which ecron starts only if it has global jobs.
+            Library::Ecron => name == "ecron_monitor",
         }
     }
 
@@ -86,7 +92,7 @@ impl Library {
     pub fn ignores(self, own: &NodeName, hidden: bool) -> bool {
         let name = own.as_str();
         match self {
-            Library::Horde | Library::Quantum => hidden,
+            Library::Horde | Library::Quantum | Library::Ecron => hidden,
             Library::Libring | Library::Cachex => {
                 name.starts_with("remsh") || name.starts_with("rem-")
             }
@@ -114,13 +120,19 @@ impl Library {
                 "gives keys to this node, hidden or not, if its ring monitors nodes"
             }
             Library::Swarm => "logs a warning about this node, hidden or not",
+            Library::Ecron => {
+                "has global jobs and crashes beside this node, which stops all its jobs and can \
+                 stop its node"
+            }
         }
     }
 
     /// Returns human-readable advice on how to make the library ignore a beamlink node.
     pub fn remedy(self) -> &'static str {
         match self {
-            Library::Horde | Library::Quantum => "join as a hidden node (--hidden)",
+            Library::Horde | Library::Quantum | Library::Ecron => {
+                "join as a hidden node (--hidden)"
+            }
             Library::Libring | Library::Cachex => {
                 "choose a name that begins with remsh (--name remsh_beamlink@host)"
             }
@@ -137,6 +149,7 @@ impl fmt::Display for Library {
             Library::Libring => "libring",
             Library::Cachex => "Cachex",
             Library::Swarm => "Swarm",
+            Library::Ecron => "ecron",
         })
     }
 }
@@ -250,13 +263,14 @@ mod tests {
     #[test]
     fn a_library_is_in_use_if_it_watches_nodes() {
         let applications = [
-            "kernel", "horde", "quantum", "libring", "cachex", "swarm", "ex_esdb",
+            "kernel", "horde", "quantum", "libring", "cachex", "swarm", "ecron", "ex_esdb",
         ];
         let idle = [
             "libring_Elixir.HashRing.Worker",
             "Elixir.Cachex.Supervisor",
             "Elixir.App.Horde",
             "my_router",
+            "ecron_local",
         ];
         let survey = LibrariesInUse::of(&applications, &idle);
         assert_eq!(survey.libraries, []);
@@ -268,6 +282,7 @@ mod tests {
             "sessions",
             "sessions_router",
             "Elixir.Swarm.Tracker",
+            "ecron_monitor",
         ];
         assert_eq!(
             LibrariesInUse::of(&applications, &busy).libraries,
@@ -322,7 +337,7 @@ mod tests {
         );
         assert_eq!(
             ignored_by("zz_beamlink@h", true),
-            [Library::Horde, Library::Quantum]
+            [Library::Horde, Library::Quantum, Library::Ecron]
         );
         assert_eq!(ignored_by("remsh_beamlink@h", true), Library::ALL);
     }
