@@ -52,11 +52,15 @@ impl Raw {
 
     /// Shakes hands as `name`, which knows the cookie and takes what it had before for dead.
     fn join(port: u16, name: &str, peer: &NodeName) -> Raw {
+        Raw::join_with(port, name, peer, Flags::OFFERED)
+    }
+
+    fn join_with(port: u16, name: &str, peer: &NodeName, flags: Flags) -> Raw {
         let mut raw = Raw::dial(port);
         let local = Local {
             name: name.parse().unwrap(),
             creation: 77,
-            flags: Flags::OFFERED,
+            flags,
             cookie: Cookie::new(COOKIE),
         };
         let (mut initiator, first) = Initiator::new(local, peer.clone(), 12345);
@@ -498,4 +502,36 @@ async fn the_next_flush_reports_messages_whose_connection_was_lost_before() {
         assert_eq!(node.flush(LIMIT).await, !is_sent_to);
     }
     assert!(node.stop_within(LIMIT).await);
+}
+
+/// Returns whether a hidden node asks a peer with `flags` for its tick time, and for an option of
+/// its socket. Both requests are due two seconds after the handshake.
+async fn requests_to(flags: Flags) -> [bool; 2] {
+    let port = interop::tcp();
+    let builder = Node::builder("zz_ours@localhost").cookie(Cookie::new(COOKIE));
+    let builder = builder.hidden(true).epmd(EpmdMode::None).dist_port(port);
+    let node = builder.start().await.unwrap();
+    let name = node.name().clone();
+    let requests = spawn_blocking(move || {
+        let mut raw = Raw::join_with(port, "old@localhost", &name, flags);
+        let (mut received, mut asked_at) = (String::new(), None::<Instant>);
+        // The node ticks every second, so each read returns.
+        while asked_at.is_none_or(|at| at.elapsed() < AT_ONCE) && !received.contains("getopts") {
+            let mut bytes = [0; 4096];
+            let length = raw.0.read(&mut bytes).unwrap();
+            assert!(length > 0, "the connection lasts");
+            received += &String::from_utf8_lossy(&bytes[..length]);
+            asked_at = asked_at.or(received.contains("ticktime").then(Instant::now));
+        }
+        ["ticktime", "etopts"].map(|request| received.contains(request))
+    });
+    requests.await.unwrap()
+}
+
+/// The `net_kernel` of OTP 23 and 24 can hang in `getopts` and `setopts`.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_peer_before_otp_25_is_asked_only_for_its_tick_time() {
+    let old = Flags(Flags::OFFERED.0 & !Flags::MANDATORY_25_DIGEST.0);
+    let (old, [_, new]) = tokio::join!(requests_to(old), requests_to(Flags::OFFERED));
+    assert_eq!((old, new), ([true, false], true));
 }

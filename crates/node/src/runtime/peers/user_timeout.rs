@@ -92,12 +92,16 @@ impl Runtime {
     }
 
     /// Sets the user timeout once the peer has shown that it runs on Linux, and again whenever its
-    /// value changes. Returns only if the peer is not on Linux, or has refused to tell.
+    /// value changes. Returns only if the peer is older than OTP 25, is not on Linux, or has
+    /// refused to tell.
     async fn update_user_timeout(
         &self,
         connection: &Connection,
         mut ticktime: watch::Receiver<Option<Duration>>,
     ) -> Option<()> {
+        // Leave out a peer before OTP 25, which lacks this flag. Its `net_kernel` waits for the
+        // connection during `getopts` and `setopts`, so an outage could block it for minutes.
+        connection.has(Flags::MANDATORY_25_DIGEST).then_some(())?;
         self.is_on_linux(connection).await?.then_some(())?;
         ticktime.changed().await.ok()?;
         let mut current = None;
