@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::process::{Command, Output};
+use std::time::Duration;
 
 use beamlink::node::Visitor;
 use beamlink::runtime::PeerAddress;
@@ -172,13 +173,30 @@ fn is_for(ground: &TlsHost, node: &NodeName, port: u16) -> bool {
 
 #[test]
 fn sighup_reads_the_certificates_again() {
-    let tried = Otp::host().and_then(|otp| sighup(&otp));
+    let tried = Otp::host().and_then(|otp| {
+        let lines = ["SIGHUP: reload failed", "SIGHUP: reloaded the certificates"];
+        renew(&otp, Beamlink::hang_up, lines)
+    });
     if let Err(missing) = tried {
         missing.skip();
     }
 }
 
-fn sighup(otp: &Otp) -> Result<(), Missing> {
+#[test]
+#[ignore = "system"]
+fn renewed_certificates_are_read_without_a_signal() {
+    let lines = [
+        "cannot reload the certificates",
+        "reloaded the changed certificates",
+    ];
+    if let Err(missing) = Otp::host().and_then(|otp| renew(&otp, |_| {}, lines)) {
+        missing.skip();
+    }
+}
+
+/// Replaces the certificate of a `join`, and then its key. After each step, it calls `notify` and
+/// waits for the next of the `lines`.
+fn renew(otp: &Otp, notify: fn(&Beamlink), lines: [&str; 2]) -> Result<(), Missing> {
     let ground = TlsHost::new(otp)?;
     let own = ground.certificates.host("other")?;
     let files = [
@@ -201,14 +219,15 @@ fn sighup(otp: &Otp) -> Result<(), Missing> {
     let new = ground.certificates.host("localhost")?;
     let new = [new.certfile, new.keyfile].map(|path| fs::read(path).unwrap());
     fs::write(&own.certfile, &new[0]).unwrap();
-    join.hang_up();
-    let told = |text: &str| join.wait_stderr(LIMIT, |line| line.contains(text));
-    let error = told("SIGHUP: reload failed");
+    notify(&join);
+    let limit = LIMIT + Duration::from_secs(60);
+    let told = |text: &str| join.wait_stderr(limit, |line| line.contains(text));
+    let error = told(lines[0]);
     assert!(error.contains("does not belong to"), "{error}");
     assert!(!is_for(&ground, &name, port));
     fs::write(&own.keyfile, &new[1]).unwrap();
-    join.hang_up();
-    told("SIGHUP: reloaded the certificates");
+    notify(&join);
+    told(lines[1]);
     assert!(is_for(&ground, &name, port));
     Ok(())
 }

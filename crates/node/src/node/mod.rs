@@ -5,6 +5,8 @@
 
 mod apply;
 mod builder;
+#[cfg(feature = "tls")]
+mod certificates;
 mod connect;
 mod error;
 mod follow;

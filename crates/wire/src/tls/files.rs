@@ -1,5 +1,6 @@
 //! I/O: reads the files with certificates, keys and options.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read as _};
 use std::os::unix::fs::MetadataExt as _;
@@ -76,30 +77,83 @@ pub enum TlsFileError {
     },
 }
 
-pub(super) fn certificates(
-    path: &Path,
-    via: Option<&Via>,
-) -> Result<Vec<CertificateDer<'static>>, TlsFileError> {
-    let (file, _) = read(path, via)?;
-    pem::certificates(file).map_err(|fault| TlsFileError::Content {
-        path: path.to_owned(),
-        fault,
-    })
+/// The files of one configuration, each as it was read.
+#[derive(Clone, Default)]
+pub(super) struct Files(BTreeMap<PathBuf, Content>);
+
+#[derive(Clone)]
+struct Content {
+    bytes: Zeroizing<Vec<u8>>,
+    /// The bits of `chmod`.
+    mode: u32,
+    /// Whether it came from a regular file of this host, which can be read again.
+    is_regular: bool,
 }
 
-/// Returns the key in a file, and whether every user of this host can read it.
-pub(super) fn private_key(
-    path: &Path,
-    password: Option<&str>,
-    via: Option<&Via>,
-) -> Result<(Zeroizing<PrivateKeyDer<'static>>, bool), TlsFileError> {
-    let (file, mode) = read(path, via)?;
-    let key = pem::private_key(file, password);
-    let key = key.map_err(|fault| TlsFileError::Content {
-        path: path.to_owned(),
-        fault,
-    })?;
-    Ok((key, mode & 0o004 != 0))
+impl Files {
+    pub(super) fn certificates(
+        &mut self,
+        path: &Path,
+        via: Option<&Via>,
+    ) -> Result<Vec<CertificateDer<'static>>, TlsFileError> {
+        pem::certificates(self.content(path, via)?.bytes).map_err(|fault| TlsFileError::Content {
+            path: path.to_owned(),
+            fault,
+        })
+    }
+
+    /// Returns the key in a file, and whether every user of this host can read it.
+    pub(super) fn private_key(
+        &mut self,
+        path: &Path,
+        password: Option<&str>,
+        via: Option<&Via>,
+    ) -> Result<(Zeroizing<PrivateKeyDer<'static>>, bool), TlsFileError> {
+        let content = self.content(path, via)?;
+        let key = pem::private_key(content.bytes, password);
+        let key = key.map_err(|fault| TlsFileError::Content {
+            path: path.to_owned(),
+            fault,
+        })?;
+        Ok((key, content.mode & 0o004 != 0))
+    }
+
+    /// Reads the regular files again, and returns all files if one of them has changed. A file that
+    /// has gone, or is not a regular file, keeps its earlier content.
+    pub(super) fn read_changes(&self) -> Result<Option<Files>, TlsFileError> {
+        let (mut files, mut has_changed) = (self.clone(), false);
+        for (path, content) in &mut files.0 {
+            if content.is_regular && is_regular(path) {
+                let (bytes, mode) = read(path, None)?;
+                has_changed |= bytes != content.bytes;
+                (content.bytes, content.mode) = (bytes, mode);
+            }
+        }
+        Ok(has_changed.then_some(files))
+    }
+
+    /// Returns the content of a file, and reads it only the first time.
+    fn content(&mut self, path: &Path, via: Option<&Via>) -> Result<Content, TlsFileError> {
+        if let Some(content) = self.0.get(path) {
+            return Ok(content.clone());
+        }
+        let is_regular = via.is_none() && is_regular(path);
+        let (bytes, mode) = read(path, via)?;
+        let content = Content {
+            bytes,
+            mode,
+            is_regular,
+        };
+        self.0.insert(path.to_owned(), content.clone());
+        Ok(content)
+    }
+}
+
+/// Returns whether `path` leads to a regular file. The name of a file descriptor does not count,
+/// because the program may use that descriptor for something else by now.
+fn is_regular(path: &Path) -> bool {
+    let descriptors = ["/dev/stdin", "/dev/fd", "/proc/self/fd"];
+    !descriptors.iter().any(|prefix| path.starts_with(prefix)) && path.is_file()
 }
 
 /// Returns the content of a file, and the bits of `chmod`.

@@ -12,7 +12,7 @@ use rustls::{ClientConfig, ClientConnection, Connection, ServerConnection, Signa
 
 use super::error::{CertificateFault, TlsError};
 use super::examine::client_fault;
-use super::files::TlsFileError;
+use super::files::{Files, TlsFileError};
 use super::options::{ServerName, TlsOptions};
 use super::roles::{self, Loaded};
 use super::verify::Anybody;
@@ -20,7 +20,8 @@ use crate::lock::Lock;
 
 /// A loaded TLS configuration: a node's certificates, and its rules for verifying peers.
 ///
-/// Create it with [`TlsOptions::load`]. Clones share the configuration.
+/// Create it with [`TlsOptions::load`]. Clones share the configuration. A node that uses it
+/// checks its certificate, key and CA files once a minute, and loads them if they have changed.
 #[derive(Clone)]
 pub struct Tls(Arc<RwLock<Loaded>>);
 
@@ -30,7 +31,7 @@ impl TlsOptions {
     /// # Errors
     /// See [`TlsFileError`].
     pub fn load(self) -> Result<Tls, TlsFileError> {
-        roles::load(self).map(Tls::new)
+        roles::load(self, Files::default()).map(Tls::new)
     }
 }
 
@@ -46,9 +47,31 @@ impl Tls {
     /// See [`TlsFileError`].
     pub fn reload(&self) -> Result<(), TlsFileError> {
         let options = self.loaded().options.clone();
-        let loaded = roles::load(options)?;
+        let loaded = roles::load(options, Files::default())?;
         *self.0.write().unpoisoned() = loaded;
         Ok(())
+    }
+
+    /// Loads the files again if their contents have changed, and returns whether it did. It can
+    /// block on a slow file system. On error, the previous configuration stays in effect.
+    #[doc(hidden)]
+    pub fn reload_if_changed(&self) -> Result<bool, TlsFileError> {
+        let before = self.loaded().clone();
+        self.reload_if_changed_since(before)
+    }
+
+    pub(super) fn reload_if_changed_since(&self, before: Loaded) -> Result<bool, TlsFileError> {
+        let Some(files) = before.files.read_changes()? else {
+            return Ok(false);
+        };
+        let loaded = roles::load(before.options, files)?;
+        let mut current = self.0.write().unpoisoned();
+        // Discard the result if `reload` or `replace_by` ran while we read, so as not to undo it.
+        let is_current = Arc::ptr_eq(&current.files, &before.files);
+        if is_current {
+            *current = loaded;
+        }
+        Ok(is_current)
     }
 
     /// Replaces the configuration with that of `other`, without reading any files.

@@ -15,7 +15,7 @@ use rustls::{ClientConfig, ServerConfig, SupportedCipherSuite, SupportedProtocol
 use super::algorithms;
 use super::certificate::{outline, with_issuers};
 use super::dist_options::OptionFault;
-use super::files::{self, TlsFileError};
+use super::files::{Files, TlsFileError};
 use super::options::{RoleOptions, ServerName, TlsOptions, TlsVersion, Verify};
 use super::pem::PemFault;
 use super::trust::Trust;
@@ -31,17 +31,19 @@ pub(super) struct Loaded {
     /// `None` without a certificate.
     pub(super) server: Option<Arc<ServerConfig>>,
     pub(super) options: TlsOptions,
+    pub(super) files: Arc<Files>,
     /// What a user should know.
     pub(super) warnings: Vec<String>,
 }
 
-pub(super) fn load(options: TlsOptions) -> Result<Loaded, TlsFileError> {
+/// Loads `options`. It reads only the files that are not in `files` yet.
+pub(super) fn load(options: TlsOptions, mut files: Files) -> Result<Loaded, TlsFileError> {
     let mut warnings = options.warnings.clone();
     check_readable("client", &options.client)?;
-    let client = client(&options, &mut warnings)?;
-    let identity = identity(&options.client, &mut warnings)?;
+    let client = client(&options, &mut files, &mut warnings)?;
+    let identity = identity(&options.client, &mut files, &mut warnings)?;
     let server = match options.serves {
-        true => server(&options, &mut warnings)?,
+        true => server(&options, &mut files, &mut warnings)?,
         false => None,
     };
     if let (Some(keyfile), None, None) = (&options.client.keyfile, &identity, &server) {
@@ -58,6 +60,7 @@ pub(super) fn load(options: TlsOptions) -> Result<Loaded, TlsFileError> {
         identity: identity.map(Arc::new),
         server: server.map(Arc::new),
         options,
+        files: Arc::new(files),
         warnings,
     })
 }
@@ -77,12 +80,16 @@ fn check_readable(name: &'static str, role: &RoleOptions) -> Result<(), TlsFileE
     })
 }
 
-fn client(options: &TlsOptions, warnings: &mut Vec<String>) -> Result<ClientConfig, TlsFileError> {
+fn client(
+    options: &TlsOptions,
+    files: &mut Files,
+    warnings: &mut Vec<String>,
+) -> Result<ClientConfig, TlsFileError> {
     let role = &options.client;
     let verifier: Arc<dyn ServerCertVerifier> = match options.verification(role) {
         Verify::None => Arc::new(Anybody),
         Verify::Full | Verify::Chain => {
-            let trust = trust(options, role, warnings)?;
+            let trust = trust(options, role, files, warnings)?;
             let any_host = role.verify == Verify::Chain
                 || role.server_name == ServerName::Disabled
                 // Skip the host check if our own certificate is the only trusted one. All nodes
@@ -104,18 +111,19 @@ fn client(options: &TlsOptions, warnings: &mut Vec<String>) -> Result<ClientConf
 
 fn server(
     options: &TlsOptions,
+    files: &mut Files,
     warnings: &mut Vec<String>,
 ) -> Result<Option<ServerConfig>, TlsFileError> {
     let role = &options.server;
     check_readable("server", role)?;
     let provider = provider(role)?;
-    let Some(identity) = identity(role, warnings)? else {
+    let Some(identity) = identity(role, files, warnings)? else {
         return Ok(None);
     };
     let verifier: Arc<dyn ClientCertVerifier> = match options.verification(role) {
         Verify::None => Arc::new(NoClientAuth),
         Verify::Full | Verify::Chain => {
-            let trust = trust(options, role, warnings)?;
+            let trust = trust(options, role, files, warnings)?;
             Arc::new(Clients {
                 subjects: trust.subjects(),
                 trust,
@@ -186,15 +194,16 @@ fn versions(role: &RoleOptions) -> Vec<&'static SupportedProtocolVersion> {
 /// Reads the certificate of this node and its key.
 fn identity(
     role: &RoleOptions,
+    files: &mut Files,
     warnings: &mut Vec<String>,
 ) -> Result<Option<CertifiedKey>, TlsFileError> {
     let Some(certfile) = &role.certfile else {
         return Ok(None);
     };
     let keyfile = role.keyfile.as_ref().unwrap_or(certfile);
-    let mut chain = files::certificates(certfile, role.via.as_ref())?;
+    let mut chain = files.certificates(certfile, role.via.as_ref())?;
     let password = role.password.as_deref().map(String::as_str);
-    let (key, is_open) = files::private_key(keyfile, password, role.via.as_ref())?;
+    let (key, is_open) = files.private_key(keyfile, password, role.via.as_ref())?;
     if is_open {
         let path = keyfile.display();
         warnings.push(format!(
@@ -217,7 +226,7 @@ fn identity(
         })?;
         chain[..=own].rotate_right(1);
     }
-    chain.extend(missing_issuers(&chain, role));
+    chain.extend(missing_issuers(&chain, role, files));
     Ok(Some(CertifiedKey::new(chain, key)))
 }
 
@@ -226,13 +235,14 @@ fn identity(
 fn missing_issuers(
     chain: &[CertificateDer<'static>],
     role: &RoleOptions,
+    files: &mut Files,
 ) -> Vec<CertificateDer<'static>> {
     // Ignore a CA file that cannot be read. `trust` reports that error if certificates are
     // verified.
     let authorities = role
         .cacertfile
         .as_deref()
-        .map(|path| files::certificates(path, role.via.as_ref()));
+        .map(|path| files.certificates(path, role.via.as_ref()));
     let (Some(own), Some(Ok(authorities))) = (chain.first(), authorities) else {
         return Vec::new();
     };
@@ -246,6 +256,7 @@ fn missing_issuers(
 fn trust(
     options: &TlsOptions,
     role: &RoleOptions,
+    files: &mut Files,
     warnings: &mut Vec<String>,
 ) -> Result<Trust, TlsFileError> {
     if !options.trusts_files && !options.pins.is_empty() {
@@ -254,13 +265,16 @@ fn trust(
     let authorities = role
         .cacertfile
         .as_deref()
-        .map(|path| files::certificates(path, role.via.as_ref()));
+        .map(|path| files.certificates(path, role.via.as_ref()));
     let authorities = authorities.transpose()?.unwrap_or_default();
     // Ignore our own certificate files here if they cannot be read. `identity` reports that error
     // for each role that is used.
     let own = [&options.server, &options.client].into_iter();
-    let own =
-        own.filter_map(|role| files::certificates(role.certfile.as_ref()?, role.via.as_ref()).ok());
+    let own = own.filter_map(|role| {
+        files
+            .certificates(role.certfile.as_ref()?, role.via.as_ref())
+            .ok()
+    });
     let trust = Trust::new(authorities, own.flatten().collect(), options.pins.clone());
     if let (Some(path), unusable @ 1..) = (&role.cacertfile, trust.unusable()) {
         warnings.push(format!(

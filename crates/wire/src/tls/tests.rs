@@ -1,12 +1,14 @@
 //! Handshakes between two beamlink nodes, in memory.
 
 use std::path::PathBuf;
+use std::process::Command;
 use std::sync::Arc;
 
 use interop::{Certificate, Certificates};
 use rustls::Connection;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 
+use super::files::Files;
 use super::*;
 
 /// Runs the handshake, and returns the first error of either side.
@@ -128,7 +130,7 @@ fn an_unverifiable_certificate_must_be_our_own_or_pinned() {
 }
 
 fn fingerprint(own: &Certificate) -> Fingerprint {
-    Fingerprint::of(&files::certificates(&own.certfile, None).unwrap()[0])
+    Fingerprint::of(&Files::default().certificates(&own.certfile, None).unwrap()[0])
 }
 
 #[test]
@@ -173,12 +175,16 @@ fn a_known_certificate_needs_its_dates_and_its_key() {
 
         let known = issue(ca, "app", "P-256", AUTHORITY, BY_CA);
         let other = issue(ca, "app_other", "P-256", SAN, BY_CA);
-        let (key, _) = files::private_key(&other.keyfile, None, None).unwrap();
-        let chain = files::certificates(&known.certfile, None).unwrap();
+        let (key, _) = Files::default()
+            .private_key(&other.keyfile, None, None)
+            .unwrap();
+        let chain = Files::default()
+            .certificates(&known.certfile, None)
+            .unwrap();
         let forged = CertifiedKey::new(chain, algorithms::signing_key(&key).unwrap());
         for version in [TlsVersion::Tls12, TlsVersion::Tls13] {
             let options = options(&known, ca.cacertfile()).versions(&[version]);
-            let mut loaded = roles::load(options.clone()).unwrap();
+            let mut loaded = roles::load(options.clone(), Files::default()).unwrap();
             let server = Arc::make_mut(loaded.server.as_mut().unwrap());
             server.cert_resolver = Arc::new(SingleCertAndKey::from(forged.clone()));
             loaded.identity = Some(Arc::new(forged.clone()));
@@ -291,6 +297,66 @@ fn files_are_read_again_and_stay_if_they_cannot_be_used() {
     let options = options(&other, ca.cacertfile()).verify(Verify::Chain);
     tls.replace_by(&options.load().unwrap());
     assert!(is_for("app"));
+}
+
+/// Replaces, removes and damages the files in a random order, beside a model of what was loaded.
+#[test]
+fn changed_files_are_loaded_as_soon_as_they_form_a_pair() {
+    with_authority(|ca| {
+        let hosts = ["app", "other"];
+        let pairs = hosts.map(|host| ca.host(host).unwrap());
+        let steps = proptest::collection::vec((0..2_usize, 0..5_usize), 1..12);
+        proptest::proptest!(proptest::test_runner::Config::with_cases(48), |(steps in steps)| {
+            let directory = tempfile::tempdir().unwrap();
+            let paths = ["cert", "key"].map(|name| directory.path().join(name));
+            let source = |file: usize, host: usize| {
+                [&pairs[host].certfile, &pairs[host].keyfile][file]
+            };
+            for file in 0..2 {
+                std::os::unix::fs::symlink(source(file, 0), &paths[file]).unwrap();
+            }
+            let options = TlsOptions::new().certfile(&paths[0]).keyfile(&paths[1]);
+            let tls = options.cacertfile(ca.cacertfile()).load().unwrap();
+            // 0 and 1 are the files of a host, 2 is an empty file, 3 is none, and 4 is a pipe.
+            let (mut loaded, mut on_disk) = (0, [0, 0]);
+            for (file, state) in steps {
+                let _ = std::fs::remove_file(&paths[file]);
+                match state {
+                    0 => std::os::unix::fs::symlink(source(file, 0), &paths[file]).unwrap(),
+                    1 => drop(std::fs::copy(source(file, 1), &paths[file]).unwrap()),
+                    2 => std::fs::write(&paths[file], "").unwrap(),
+                    3 => {}
+                    _ => {
+                        let mkfifo = Command::new("mkfifo").arg(&paths[file]).status();
+                        assert!(mkfifo.unwrap().success());
+                    }
+                }
+                on_disk[file] = state;
+                let [cert, key] = on_disk.map(|state| if state > 2 { loaded } else { state });
+                let expected = (cert == key && cert < 2).then_some(cert != loaded);
+                assert_eq!(tls.reload_if_changed().ok(), expected);
+                if expected.is_some() {
+                    loaded = cert;
+                }
+                assert_eq!(agree(&tls, &tls, hosts[loaded]), Ok(()));
+            }
+        });
+    });
+}
+
+#[test]
+fn a_check_of_the_files_does_not_undo_a_replacement() {
+    with_authority(|ca| {
+        let [app, other, third] = ["app", "other", "third"].map(|host| ca.host(host).unwrap());
+        let before = roles::load(options(&app, ca.cacertfile()), Files::default()).unwrap();
+        let tls = Tls::new(before.clone());
+        std::fs::copy(&other.certfile, &app.certfile).unwrap();
+        std::fs::copy(&other.keyfile, &app.keyfile).unwrap();
+        tls.replace_by(&options(&third, ca.cacertfile()).load().unwrap());
+        assert!(!tls.reload_if_changed_since(before).unwrap());
+        assert!(!tls.reload_if_changed().unwrap());
+        assert_eq!(agree(&tls, &tls, "third"), Ok(()));
+    });
 }
 
 #[test]

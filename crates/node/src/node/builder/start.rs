@@ -269,6 +269,10 @@ impl NodeBuilder {
         if let Some(last_life) = last_life {
             task::spawn(refresh_last_life(last_life, shared.count(), ended.clone()));
         }
+        #[cfg(feature = "tls")]
+        if let Some(tls) = self.tls {
+            crate::node::certificates::start_reloading(tls, runtime.clone(), ended.clone());
+        }
         let on_demand = self.connects_on_demand;
         runtime.connect_by(Demand::new(&shared, &visibility, &ended, on_demand, dials));
         let handle = NodeHandle {
