@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
-use interop::{BeamNode, Beamlink};
+use interop::{BeamNode, Beamlink, BeamlinkOptions, Otp};
 use serde_json::Value;
 
-use crate::harness::{ENCRYPTED, LIMIT, Network, is_event, lists, logged_nothing, on_ground};
+use crate::harness::{
+    COOKIE, ENCRYPTED, LIMIT, Loopback, Network, is_event, lists, logged_nothing, on_ground,
+};
 
 /// Makes `node` look like one that uses `library`, which registers `name`: the real ones cannot be had here.
 fn pretend(node: &mut BeamNode, library: &str, name: &str) {
@@ -77,5 +79,28 @@ fn join_warns_once_of_each_library_that_counts_guests() {
         std::thread::sleep(Duration::from_secs(1));
         assert_eq!(warnings(&hidden).len(), 1);
         logged_nothing(&mut nodes);
+    });
+}
+
+/// ecron's monitor crashes at our nodeup, and its node may be gone when it is asked a second time.
+#[test]
+fn ecron_is_recognized_although_its_monitor_is_restarting() {
+    let host = Otp::chosen().and_then(|otp| Loopback::new(&otp, COOKIE, LIMIT));
+    on_ground(host, |host| {
+        let mut app = BeamNode::start(host.beam_options("app@localhost")).unwrap();
+        pretend(&mut app, "ecron", "ecron_sup");
+        app.value(
+            "parent = self(); spawn(fn -> :net_kernel.monitor_nodes(true); send(parent, :ready); \
+             receive do: ({:nodeup, _} -> Process.sleep(300)); \
+             Process.register(self(), :ecron_monitor); Process.sleep(4000) end); \
+             receive do: (:ready -> :ok)",
+        );
+        let join = Beamlink::start(
+            BeamlinkOptions::new(env!("CARGO_BIN_EXE_beamlink"))
+                .args(&["--no-gossip", "--cookie", COOKIE, "--peer", "app@localhost"])
+                .args(&["--name", "zz_maint_join@localhost", "--epmd", "external"])
+                .args(&["--epmd-port", &host.epmd.port().to_string()]),
+        );
+        join.wait_event(LIMIT, |event| event["library"] == "ecron");
     });
 }
