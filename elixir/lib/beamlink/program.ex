@@ -4,6 +4,9 @@ defmodule Beamlink.Program do
   #
   # Closing a port only closes pipes, which a stuck program does not notice. So each program has a watchdog: a shell on a
   # second port. The kernel closes the watchdog's stdin however the VM ends.
+  #
+  # Each `read` of the scripts turns TMOUT off, because bash would take it as a time limit. The
+  # program still inherits the variable.
 
   defstruct [:port, :os_pid, :watchdog, :shutdown]
 
@@ -14,7 +17,7 @@ defmodule Beamlink.Program do
   @watchdog """
   trap '' HUP INT TERM
   exec 2>/dev/null
-  read -r order
+  TMOUT=0 read -r order
   [ "$order" = wait ] || kill -s TERM "$1"
   left=$2 killed=0
   while kill -0 "$1"; do
@@ -28,12 +31,13 @@ defmodule Beamlink.Program do
   @doc "Starts a program that reads `input`. The caller gets its output line by line, and its exit status."
   def open(command, input, shutdown, port_options) do
     port_options = [:stderr_to_stdout, {:line, 4096} | port_options]
-    start(~S(read -r go && exec "$@"), command, input, shutdown, port_options)
+    start(~S(TMOUT=0 read -r go && exec "$@"), command, input, shutdown, port_options)
   end
 
   @doc "Runs a program that writes to the VM's own stdout and stderr, and returns its exit status."
   def run(command) do
-    %{port: port} = program = start(~S(read -r go <&3 && exec "$@" </dev/null), command, [], 5000, [:nouse_stdio])
+    script = ~S(TMOUT=0 read -r go <&3 && exec "$@" </dev/null)
+    %{port: port} = program = start(script, command, [], 5000, [:nouse_stdio])
 
     receive do
       {^port, {:exit_status, status}} ->

@@ -5,7 +5,8 @@
 # It then removes the directory $2, if given. If that has a file `cleanup`, it first runs the other
 # arguments as a command, and exits with its status.
 pids=
-while read -r line; do pids=$line; done
+# Turn TMOUT off, because bash would take it as the time limit of `read`. The cleanup inherits it.
+while TMOUT=0 read -r line; do pids=$line; done
 
 for _ in 1 2 3 4 5 6 7 8 9 10; do
     # shellcheck disable=SC2013

@@ -72,17 +72,19 @@ has_room() {
 # and from the socket to descriptor 5, until either direction ends.
 
 # The socket is descriptor 3. The third line in the pipe means that one dd has exited. cat will not
-# do, because some hold the lock of a pipe while they wait in splice(2).
+# do, because some hold the lock of a pipe while they wait in splice(2). This code runs in a new
+# shell, which can remove TMOUT even if it is read-only in ours.
 copy='
     printf "\n%s open\n" "$mark" >&5
     exec 2>/dev/null
+    unset TMOUT
     one() { dd bs=65536 <&"$1" >&"$2" & echo $!; wait; echo; }
     { one 3 5 & one 4 3 & wait; } | { read -r a; read -r b; read -r c; kill $a $b $c; }'
 
 # bash has no time limit for connecting, so the end of our input must stop it.
 by_bash() {
     has_room 6 2 && bash --norc -c '
-        { read -r _ <&4; kill $$; } &
+        { TMOUT=0 read -r _ <&4; kill $$; } &
         exec 3<>"/dev/tcp/$host/$port"
         status=$?
         { kill -9 $!; wait; } 2>/dev/null
@@ -147,12 +149,16 @@ choose_relay() {
 
 answer hello
 unset own words BASH_ENV ERL_AFLAGS ERL_FLAGS ERL_ZFLAGS
+# Remove TMOUT, because bash would take it as the time limit of each `read`. A profile may have made
+# it read-only, and without `command`, that error would end the shell.
+command unset TMOUT 2>/dev/null
 export mark host port LC_ALL=C
 list_beams
 choose_relay >/dev/null
 cat /proc/sys/kernel/hostname 2>/dev/null || uname -n
 answer "$relay"
-while read -r first verb argument; do
+# Read again after a timeout, whose status is above 128. Only a read-only TMOUT causes one.
+while first=; read -r first verb argument || [ $? -gt 128 ]; do
     [ "$first" = "$mark" ] || continue
     host=${argument% *} port=${argument#* }
     case $verb in

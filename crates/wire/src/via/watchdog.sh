@@ -6,6 +6,8 @@
 # never does on a dead link. What it has left running, such as ssh's ControlMaster, then stays.
 # An empty line ends only this script.
 trap '' HUP TERM
+# Remove TMOUT, because bash would take it as the time limit of each `read`.
+unset TMOUT
 if read -r command; then
     [ -n "$command" ] || exit
     read -r _
