@@ -61,8 +61,9 @@ pub(crate) struct ValidateArgs {
     /// Each member must have a health endpoint at http://<its address>:PORT/PATH [default: 4000/health, where there is one]
     #[arg(long, value_name = "PORT/PATH")]
     health: Option<String>,
-    /// Retry every second for this time, until the checks pass. The command can take up to 30 s
-    /// longer than TIME, because it also waits for a Swarm that is too young to be judged
+    /// Retry for this time, until the checks pass: every second, or every 10 s if --via contains
+    /// ssh. The command can take up to 30 s longer than TIME, because it also waits for a Swarm
+    /// that is too young to be judged
     #[arg(long, value_name = "TIME", value_parser = time)]
     wait: Option<Duration>,
     #[command(flatten)]
@@ -120,7 +121,9 @@ pub(crate) fn run(args: &ValidateArgs) -> Exit {
             if is_final {
                 return (checks, not_examined(&report));
             }
-            tokio::time::sleep(PAUSE).await;
+            let end = until.max(swarm_judged_at.unwrap_or(until));
+            let left = end.saturating_duration_since(Instant::now());
+            tokio::time::sleep(PAUSE.max(settings.shortest_pause).min(left)).await;
         }
     });
     let (checks, gaps) = match validated {

@@ -49,7 +49,8 @@ pub(crate) struct DoctorArgs {
     #[arg(long, value_name = "TIME", default_value = "4.7", value_parser = listening_time)]
     #[arg(hide_short_help = true)]
     listen: Duration,
-    /// Repeat until stopped, and report the loss of any node that was seen
+    /// Repeat until stopped, and report the loss of any node that was seen. The pause between two
+    /// rounds is 5 s, or 10 s if --via contains ssh
     #[arg(long)]
     watch: bool,
     /// Also show this host, the heartbeats, each node's timings and counters, and the stores
@@ -132,7 +133,7 @@ async fn watch(settings: &mut Examine, args: &DoctorArgs) -> Exit {
             _ = signals.next() => return exit,
         }
         tokio::select! {
-            () = tokio::time::sleep(PAUSE) => {}
+            () = tokio::time::sleep(PAUSE.max(settings.shortest_pause)) => {}
             _ = signals.next() => return exit,
         }
     }

@@ -8,6 +8,7 @@ use beamlink::tls::Tls;
 use beamlink::{Cookie, NodeName};
 use beamlink_node::block_on;
 use beamlink_wire::host::{LocateError, Machine, Network as _, Plan, is_own_address};
+use beamlink_wire::via::LoginPace;
 use futures_util::future::join_all;
 use tokio::runtime::Builder;
 
@@ -41,6 +42,8 @@ pub(crate) struct Examine {
     /// The routes to the named nodes whose full names are not known yet, by their index in `named`.
     unnamed: Vec<(usize, Route)>,
     pub(crate) has_via: bool,
+    /// The shortest pause between two rounds. It is not zero if each round logs in with ssh.
+    pub(crate) shortest_pause: Duration,
     /// The wanted sections that cannot run through `--via`.
     pub(crate) left_out: Vec<Section>,
     pub(crate) json: bool,
@@ -200,6 +203,10 @@ impl Examine {
             json,
             command_flags: from.command_flags(&flags.flags),
             has_via: via.is_some(),
+            shortest_pause: match via.as_ref().is_some_and(|via| via.login_pace().is_ssh()) {
+                true => LoginPace::PAUSE,
+                false => Duration::ZERO,
+            },
             left_out,
             warnings: from.0.warnings,
         })

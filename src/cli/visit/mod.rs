@@ -26,7 +26,7 @@ use std::time::{Duration, Instant};
 
 use beamlink::Cookie;
 use beamlink::dist::Flags;
-use beamlink::node::Visitor;
+use beamlink::node::{Via, Visitor};
 use beamlink::otp::erpc::RpcError;
 use beamlink::runtime::{DownReason, Runtime};
 use beamlink::term::Term;
@@ -393,20 +393,32 @@ fn exception(settings: &Visit, visitor: &Visitor) -> Option<String> {
 /// Connects to the node of `settings` as soon as it is there.
 pub(crate) async fn wait_for(settings: &Visit) -> Result<Visitor, Failure> {
     let (mut settings, mut has_told) = (settings.clone(), false);
+    let via = settings.route.via.clone();
+    let mut pace = via.as_ref().map(Via::login_pace).unwrap_or_default();
     loop {
-        match arrive(&settings).await {
-            Err(failure) if failure.exit == Exit::Cookie => match new_cookie(&settings).await {
-                Some(cookie) => settings.route.cookie = cookie,
-                None => return Err(failure),
-            },
+        let starts = via.as_ref().map(Via::starts);
+        let pause = match arrive(&settings).await {
+            Err(failure) if failure.exit == Exit::Cookie => {
+                settings.route.cookie = new_cookie(&settings).await.ok_or(failure)?;
+                Duration::ZERO
+            }
             Err(failure) if !matches!(failure.exit, Exit::Flags | Exit::Usage) => {
                 if !std::mem::replace(&mut has_told, true) {
                     console::note(format_args!("waiting for the node: {}", failure.message));
                 }
-                tokio::time::sleep(RETRY).await;
+                RETRY
             }
             result => return result,
+        };
+        if via.as_ref().map(Via::starts) != starts {
+            pace.note_failure(Instant::now());
         }
+        // Slow down only before an attempt that must log in, because a server may limit logins.
+        let pause = match via.as_ref().is_some_and(Via::has_idle_shell) {
+            true => pause,
+            false => pause.max(pace.remaining(Instant::now())),
+        };
+        tokio::time::sleep(pause).await;
     }
 }
 

@@ -9,7 +9,7 @@ use std::{env, fmt};
 
 use beamlink_wire::host::secret_file::{self, Access};
 use beamlink_wire::host::{self, Given, Host, LocateError, Machine, Network, Plan, peer};
-use beamlink_wire::via::Via;
+use beamlink_wire::via::{LoginPace, Via};
 use futures_util::future::{BoxFuture, FutureExt as _};
 
 use super::visitor::Visitor;
@@ -234,7 +234,8 @@ impl Connect {
     ) -> Result<Visitor, ConnectError> {
         let connect = self.clone();
         let find_route = Box::new(move || connect.clone().find_route().boxed());
-        Visitor::reconnecting(route.clone(), host, claim, find_route)
+        let pace = self.via.as_deref().map(LoginPace::of).unwrap_or_default();
+        Visitor::reconnecting(route.clone(), host, claim, find_route, pace)
     }
 
     /// Returns a placeholder route for a node that cannot be reached yet. It has no cookie, and

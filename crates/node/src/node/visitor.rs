@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use beamlink_wire::via::LoginPace;
 use futures_util::future::BoxFuture;
 use tokio::net::TcpStream;
 use tokio::sync::mpsc::UnboundedReceiver;
@@ -156,13 +157,14 @@ impl Visitor {
         host: &str,
         claim: (u64, Claim),
         find_route: FindRoute,
+        pace: LoginPace,
     ) -> Result<Visitor, ConnectError> {
         let started = Runtime::start_lasting_visit(&route, host, claim);
         let (runtime, events) =
             started.map_err(|error| ConnectError::Settings(error.to_string()))?;
         let visitor = Visitor::new(runtime, events, route);
         let visited = visitor.shared.visited.clone();
-        visitor.runtime().reconnect_by(visited, find_route);
+        visitor.runtime().reconnect_by(visited, find_route, pace);
         Ok(visitor)
     }
 

@@ -4,13 +4,15 @@
 //! peer again.
 
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use beamlink_wire::via::LoginPace;
 use futures_util::future::BoxFuture;
 use tokio::runtime::Handle;
 
 use super::{ConnectError, Connector, DialError, IfAlive, Line, Route, Runtime, Visited};
+use crate::lock::Lock;
 use crate::term::Atom;
 use crate::throttle::log_throttled;
 use crate::{NodeName, task};
@@ -20,6 +22,7 @@ use crate::{NodeName, task};
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// The longest pause between two attempts of `stay_connected`, which reconnects in the background.
+/// Through ssh, the [`LoginPace`] can make it longer.
 const LONGEST_PAUSE: Duration = Duration::from_secs(4);
 
 /// A function that looks up the current route to the node. It is called before each attempt to
@@ -36,18 +39,27 @@ pub(super) struct Reconnector {
     /// The time and the error of the last attempt, if it failed. The lock is held during an
     /// attempt, so that only one runs at a time.
     failure: Arc<tokio::sync::Mutex<Option<(Instant, ConnectError)>>>,
+    /// Counts all attempts, each of which starts the command of `via`, but delays only those of
+    /// `stay_connected`.
+    pace: Mutex<LoginPace>,
 }
 
 impl Runtime {
     /// Makes this [lasting visit](Runtime::start_lasting_visit) connect to its peer on demand, by
     /// the route that `find_route` returns.
-    pub(crate) fn reconnect_by(&self, visited: Arc<Visited>, find_route: FindRoute) {
+    pub(crate) fn reconnect_by(
+        &self,
+        visited: Arc<Visited>,
+        find_route: FindRoute,
+        pace: LoginPace,
+    ) {
         let reconnector = self.0.reconnector.get_or_init(|| {
             Arc::new(Reconnector {
                 visited,
                 find_route,
                 tokio: Handle::current(),
                 failure: Arc::default(),
+                pace: Mutex::new(pace),
             })
         });
         self.connect_by(reconnector.clone());
@@ -120,6 +132,7 @@ impl Runtime {
         };
         let mut pause = PAUSE;
         loop {
+            reconnector.wait_before_login().await;
             self.try_reconnect().await;
             match self.connection(reconnector.visited.peer.get().atom()) {
                 Some(connection) => {
@@ -152,6 +165,19 @@ impl Reconnector {
         !runtime.is_connected(self.visited.peer.get()) && !runtime.is_stopped()
     }
 
+    /// Waits until a running attempt has ended, and the pace allows another login. It checks again
+    /// after each pause, because an attempt of a call may have failed meanwhile.
+    async fn wait_before_login(&self) {
+        loop {
+            drop(self.failure.lock().await);
+            let pause = self.pace.lock().unpoisoned().remaining(Instant::now());
+            if pause.is_zero() {
+                return;
+            }
+            tokio::time::sleep(pause).await;
+        }
+    }
+
     /// Makes one attempt to connect, whose result concurrent callers share. The attempt runs in its
     /// own task, so that it continues if a caller gives up early.
     fn attempt(self: Arc<Self>, runtime: Runtime) -> BoxFuture<'static, Result<(), ConnectError>> {
@@ -167,6 +193,10 @@ impl Reconnector {
             let stopped = DialError::Stopped { peer: peer.clone() };
             let attempt = tokio::spawn(async move {
                 let result = self.dial(&runtime, &peer).await;
+                match result {
+                    Ok(()) => self.pace.lock().unpoisoned().note_success(),
+                    Err(_) => self.pace.lock().unpoisoned().note_failure(Instant::now()),
+                }
                 *failure = result.clone().err().map(|error| (Instant::now(), error));
                 result.inspect_err(|error| {
                     log_throttled!(warn, "cannot reconnect to {peer}: {error}");

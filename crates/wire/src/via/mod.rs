@@ -6,10 +6,12 @@
 pub mod answers;
 mod command;
 mod error;
+mod pace;
 mod shell;
 
 use std::os::unix::net::UnixStream;
 use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use std::{fmt, io};
@@ -17,6 +19,8 @@ use std::{fmt, io};
 use zeroize::Zeroizing;
 
 pub use error::ViaError;
+#[doc(hidden)]
+pub use pace::LoginPace;
 
 use crate::epmd::{NamesReply, Request};
 use crate::lock::Lock;
@@ -50,6 +54,8 @@ struct Shared {
     /// The shells that wait for a request. The lock is held while another one starts, because
     /// sshd refuses many logins at once.
     idle: Mutex<Vec<Shell>>,
+    /// How often a request has found no idle shell, and so has started the command.
+    starts: AtomicU64,
     /// Held while a VM starts, so that the next one sees how much memory is left.
     vm: Mutex<()>,
 }
@@ -72,6 +78,7 @@ impl Via {
             limit,
             far_end,
             idle: Mutex::new(vec![shell]),
+            starts: AtomicU64::new(0),
             vm: Mutex::default(),
         })))
     }
@@ -156,6 +163,25 @@ impl Via {
         (!parts.iter().any(|part| command.contains(part))).then_some(&self.0.command)
     }
 
+    /// Returns a new [`LoginPace`] for the command.
+    #[doc(hidden)]
+    pub fn login_pace(&self) -> LoginPace {
+        LoginPace::of(&self.0.command)
+    }
+
+    /// Returns a number that grows whenever a request starts the command.
+    #[doc(hidden)]
+    pub fn starts(&self) -> u64 {
+        self.0.starts.load(Ordering::Relaxed)
+    }
+
+    /// Returns whether the next request can use a run of the command that already exists. It does
+    /// not block, and returns `false` while another request is starting the command.
+    #[doc(hidden)]
+    pub fn has_idle_shell(&self) -> bool {
+        self.0.idle.try_lock().is_ok_and(|idle| !idle.is_empty())
+    }
+
     pub(crate) fn read(&self, path: &Path) -> io::Result<Zeroizing<Vec<u8>>> {
         self.request("read", path)
     }
@@ -211,7 +237,10 @@ impl Via {
         let mut idle = self.0.idle.lock().unpoisoned();
         match idle.pop() {
             Some(shell) => Ok(shell),
-            None => Ok(Shell::start(&self.0.command, self.0.limit)?.0),
+            None => {
+                self.0.starts.fetch_add(1, Ordering::Relaxed);
+                Ok(Shell::start(&self.0.command, self.0.limit)?.0)
+            }
         }
     }
 
