@@ -4,6 +4,7 @@
 
 mod backup;
 mod booting;
+mod cancelled;
 mod catalogue;
 mod client;
 mod commands;

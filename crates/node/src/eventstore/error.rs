@@ -137,6 +137,14 @@ fn loss(length: u64, position: u64) -> String {
 }
 
 impl StoreError {
+    /// Returns whether a repetition of the request would fail in the same way.
+    pub(super) fn is_permanent(&self) -> bool {
+        matches!(
+            self,
+            StoreError::Incompatible { .. } | StoreError::TooLarge(_)
+        )
+    }
+
     pub(super) fn failed(node: &NodeName, reason: impl ToString) -> StoreError {
         // Truncate the reason, because the exit reason of a process can contain all events of a
         // request.

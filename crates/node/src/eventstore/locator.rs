@@ -4,11 +4,15 @@
 //! visible node of the cluster that has answered that it does not run the store.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use futures_util::future::join_all;
-use tokio::time::Instant;
+use tokio::sync::{oneshot, watch};
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, sleep};
+use tracing::Instrument as _;
 
 use super::error::StoreError;
 use super::exesdb::{self, AT_ONCE, Replica};
@@ -74,7 +78,11 @@ pub(super) struct Locator {
     state: Mutex<State>,
     /// When the last search for the leader ended. The lock is held during a search, so that tasks
     /// which need the leader at the same time share one search.
-    search: tokio::sync::Mutex<Option<Instant>>,
+    search: Arc<tokio::sync::Mutex<Option<Instant>>>,
+    /// Held by the one task that runs a confirmation, and the search after its failure.
+    confirming: Arc<tokio::sync::Mutex<()>>,
+    /// The clones of the `Store` share one receiver. The tasks end when that is dropped.
+    pub(super) stores: watch::Sender<()>,
 }
 
 #[derive(Debug, Default)]
@@ -94,7 +102,9 @@ impl Locator {
             link,
             store,
             state: Mutex::default(),
-            search: Default::default(),
+            search: Arc::default(),
+            confirming: Arc::default(),
+            stores: watch::Sender::new(()),
         }
     }
 
@@ -269,12 +279,33 @@ impl Locator {
     }
 
     /// Returns the leader, after a majority has confirmed it. `limit` is for the reads and writes that follow.
-    pub(super) async fn leader(&self, limit: Duration) -> Result<Replica, StoreError> {
-        let known = self.state.lock().unpoisoned().leader.clone();
-        let leader = match known {
-            Some(leader) => leader,
-            None => Box::pin(self.find_leader()).await?,
+    ///
+    /// Each call makes its own confirmation. One of them at a time runs in a task, so that a silent
+    /// leader is given up even if all callers are cancelled before their confirmations time out.
+    pub(super) async fn leader(self: &Arc<Self>, limit: Duration) -> Result<Replica, StoreError> {
+        let leader = self.known_or_found_leader().await?;
+        let Ok(confirming) = self.confirming.clone().try_lock_owned() else {
+            return self.confirm(leader, limit).await;
         };
+        let (locator, (sender, confirmed)) = (self.clone(), oneshot::channel());
+        self.spawn(Box::pin(async move {
+            let result = locator.confirm(leader, limit).await;
+            // After a success, release the lock before the caller wakes, so that its next
+            // confirmation can have it.
+            let confirming = result.is_err().then_some(confirming);
+            // Ignore a failed send, which means that the caller was cancelled.
+            let _ = sender.send(result);
+            if confirming.is_some() {
+                // Search after the same pause as a caller that still waits, so that both share it.
+                sleep(PAUSE).await;
+                let _ = locator.known_or_found_leader().await;
+            }
+        }));
+        // The task sends nothing if the node's tokio runtime has shut down.
+        confirmed.await.unwrap_or(Err(StoreError::NotConnected))
+    }
+
+    async fn confirm(&self, leader: Leader, limit: Duration) -> Result<Replica, StoreError> {
         let replica = self.replica_of(&leader, limit);
         let members = replica.confirm_leader().await;
         let mut state = self.state.lock().unpoisoned();
@@ -308,15 +339,36 @@ impl Locator {
         Some(self.node(&state.leader.as_ref()?.node, AT_ONCE))
     }
 
-    async fn find_leader(&self) -> Result<Leader, StoreError> {
-        let mut search = self.search.lock().await;
+    /// Returns the known leader, or else searches for one. The search runs in a task, so it goes on
+    /// if the caller is cancelled.
+    async fn known_or_found_leader(self: &Arc<Self>) -> Result<Leader, StoreError> {
+        if let Some(leader) = self.state.lock().unpoisoned().leader.clone() {
+            return Ok(leader);
+        }
+        let mut search = self.search.clone().lock_owned().await;
         if search.is_none_or(|at| at.elapsed() >= PAUSE) {
-            self.survey().await;
-            *search = Some(Instant::now());
+            let locator = self.clone();
+            let survey = self.spawn(Box::pin(async move {
+                locator.survey().await;
+                *search = Some(Instant::now());
+            }));
+            survey.await.map_err(|_| StoreError::NotConnected)?;
         }
         if self.link.peers().is_empty() {
             return Err(StoreError::NotConnected);
         }
         self.state.lock().unpoisoned().known.leader()
+    }
+
+    /// Runs `task` until it finishes, or the last clone of the `Store` is dropped.
+    fn spawn(&self, task: BoxFuture<'static, ()>) -> JoinHandle<()> {
+        let stores = self.stores.clone();
+        let task = async move {
+            tokio::select! {
+                () = stores.closed() => {}
+                () = task => {}
+            }
+        };
+        self.link.runtime().tokio().spawn(task.in_current_span())
     }
 }

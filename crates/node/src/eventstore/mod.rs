@@ -34,6 +34,7 @@ mod locator;
 mod plan;
 mod position;
 mod read;
+mod reading;
 mod records;
 mod snapshot;
 mod store;

@@ -2,11 +2,12 @@
 
 use std::ops::Range;
 
-use futures_util::Stream;
+use futures_util::{FutureExt as _, Stream};
 
 use super::error::StoreError;
 use super::event::Event;
 use super::exesdb::Replica;
+use super::reading::Reading;
 use super::store::Store;
 
 /// The most events in a page, unless the caller sets another.
@@ -26,6 +27,7 @@ impl Store {
                 page: PAGE,
             },
             left: None,
+            reading: Reading::new(),
         }
     }
 }
@@ -53,25 +55,27 @@ pub struct Pages {
     window: Window,
     /// The versions that are still to be read, once the length of the stream is known.
     left: Option<Range<u64>>,
+    /// Reads the next page, and returns it with the versions that were left before it.
+    reading: Reading<(Vec<Event>, Range<u64>)>,
 }
 
 impl Pages {
     /// Starts reading at `version`, inclusive.
     pub fn from(mut self, version: u64) -> Pages {
-        self.window.start = Some(version);
+        self.window_mut().start = Some(version);
         self
     }
 
     /// Reads from newer events to older ones. Begins with the last event unless [`Pages::from`]
     /// names an earlier one.
     pub fn backwards(mut self) -> Pages {
-        self.window.backwards = true;
+        self.window_mut().backwards = true;
         self
     }
 
     /// Sets the maximum number of events to read in total.
     pub fn limit(mut self, events: u64) -> Pages {
-        self.window.limit = events;
+        self.window_mut().limit = events;
         self
     }
 
@@ -81,38 +85,28 @@ impl Pages {
     /// A page has fewer events if they would exceed 1 MiB in total. A larger event gets a page of
     /// its own.
     pub fn page_size(mut self, events: u64) -> Pages {
-        self.window.page = events.clamp(1, 10_000);
+        self.window_mut().page = events.clamp(1, 10_000);
         self
     }
 
-    /// Returns the next page, which is never empty, or `None` at the end. No event is skipped if
-    /// the future is dropped.
+    /// Returns the next page, which is never empty, or `None` at the end. If the future is
+    /// dropped, the read goes on, and the next call continues it. No event is skipped.
     ///
     /// # Errors
-    /// Fails if no leader answers in time. The next call asks for the same page.
+    /// Fails if no leader answers within the time limit, counted from the start of this call. The
+    /// next call asks for the same page.
     pub async fn next(&mut self) -> Result<Option<Vec<Event>>, StoreError> {
         if self.left.as_ref().is_some_and(Range::is_empty) {
             return Ok(None);
         }
-        let Pages {
-            store,
-            stream,
-            window,
-            left,
-        } = &*self;
-        let read = |leader: Replica| async move {
-            let left = match left {
-                Some(left) => left.clone(),
-                None => window.versions(leader.length(stream).await?),
-            };
-            Ok((leader.events(stream, &window.page(&left)).await?, left))
-        };
-        // Only the first page needs a freshly confirmed leader. That leader gave the stream's
-        // length, so the events of later pages are committed. A node that has lost the leadership
-        // since then either has the same events, or fails.
-        let (events, left) = match left {
-            None => store.on_leader(read).await?,
-            Some(_) => store.on_recent_leader(read).await?,
+        let request =
+            |store| read_page(store, self.stream.clone(), self.window, self.left.clone()).boxed();
+        let (events, left) = loop {
+            let page = self.reading.finish(&self.store, &request).await?;
+            // Read an outdated first page again, because it fixes the end of all pages.
+            if !page.is_outdated || self.left.is_some() {
+                break page.value;
+            }
         };
         self.left = Some(self.window.rest(left, events.len() as u64));
         Ok((!events.is_empty()).then_some(events))
@@ -136,10 +130,41 @@ impl Pages {
             Ok(pages.next().await?.map(|page| (page, pages)))
         })
     }
+
+    /// Returns the window for a change, and ends a read that began with the old one.
+    fn window_mut(&mut self) -> &mut Window {
+        self.reading = Reading::new();
+        &mut self.window
+    }
+}
+
+/// Reads the first page of the versions that are `left`, or of the whole `window` if those are not
+/// known yet. Returns these versions, too.
+async fn read_page(
+    store: Store,
+    stream: String,
+    window: Window,
+    left: Option<Range<u64>>,
+) -> Result<(Vec<Event>, Range<u64>), StoreError> {
+    let (stream, left) = (&stream, &left);
+    let read = |leader: Replica| async move {
+        let left = match left {
+            Some(left) => left.clone(),
+            None => window.versions(leader.length(stream).await?),
+        };
+        Ok((leader.events(stream, &window.page(&left)).await?, left))
+    };
+    // Only the first page needs a freshly confirmed leader. That leader gave the stream's length,
+    // so the events of later pages are committed. A node that has lost the leadership since then
+    // either has the same events, or fails.
+    match left {
+        None => store.on_leader(read).await,
+        Some(_) => store.on_recent_leader(read).await,
+    }
 }
 
 /// Which part of a stream is read, and in which steps.
-#[derive(Debug)]
+#[derive(Debug, Clone, Copy)]
 struct Window {
     start: Option<u64>,
     backwards: bool,

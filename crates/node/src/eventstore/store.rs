@@ -54,7 +54,9 @@ pub struct Store {
 
 #[derive(Debug)]
 pub(super) struct Shared {
-    pub(super) locator: Locator,
+    pub(super) locator: Arc<Locator>,
+    /// Dropping it ends the tasks of the locator.
+    _alive: watch::Receiver<()>,
     pub(super) turns: Turns,
     pub(super) appends: Semaphore,
     /// Wakes the subscriptions after an append.
@@ -114,8 +116,10 @@ impl Store {
         if !sighting.is_exesdb {
             return Err(StoreError::Unsupported(name.to_owned()));
         }
+        let locator = Arc::new(Locator::new(link, store.clone()));
         let shared = Arc::new(Shared {
-            locator: Locator::new(link, store.clone()),
+            _alive: locator.stores.subscribe(),
+            locator,
             turns: Turns::default(),
             appends: Semaphore::new(CONCURRENT_APPENDS),
             appended: watch::Sender::new(()),
@@ -255,12 +259,10 @@ where
     let attempts = async {
         loop {
             match attempt().await {
-                Err(_) if link.is_final() && link.peers().is_empty() => {
+                Err(_) if link.is_lost() => {
                     return Err(StoreError::NotConnected);
                 }
-                Err(error @ (StoreError::Incompatible { .. } | StoreError::TooLarge(_))) => {
-                    return Err(error);
-                }
+                Err(error) if error.is_permanent() => return Err(error),
                 Err(error) => last = error,
                 done => return done,
             }

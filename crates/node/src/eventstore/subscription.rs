@@ -1,8 +1,9 @@
 //! Follows streams. Each event is read from its stream: a push of the store only says that it is time to look.
 
-use std::collections::{HashSet, VecDeque};
+use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -12,6 +13,7 @@ use super::event::Event;
 use super::locator::PAUSE;
 use super::position::{Position, Selection, Step};
 use super::read::PAGE;
+use super::reading::Reading;
 use super::store::Store;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -34,6 +36,8 @@ impl Store {
             page: VecDeque::new(),
             behind: VecDeque::new(),
             shrunk: HashSet::new(),
+            listing: Reading::new(),
+            reading: Reading::new(),
             push: JoinSet::new(),
             appended: self.shared.appended.subscribe(),
             is_due: true,
@@ -96,12 +100,16 @@ pub struct Subscription {
     behind: VecDeque<(String, u64)>,
     /// The streams that were reported as shrunk.
     shrunk: HashSet<String>,
+    /// Lists the length of each stream, and measures how long that takes.
+    listing: Reading<(BTreeMap<String, u64>, Duration)>,
+    /// Reads the last delivered id and the next page of the first stream in `behind`.
+    reading: Reading<(Vec<Option<String>>, Vec<Event>)>,
     /// At most one task, which ends at a push or after the poll interval.
     push: JoinSet<()>,
     appended: watch::Receiver<()>,
     /// Whether there is a reason to scan the streams.
     is_due: bool,
-    /// Whether a scan has succeeded since the start or the last error.
+    /// Whether a scan has succeeded since the start, the last error or an outdated result.
     has_scanned: bool,
     rest_until: Instant,
 }
@@ -139,16 +147,18 @@ impl Subscription {
     pub fn is_caught_up(&self) -> bool {
         let is_wanted = |event| self.selection.accepts(event);
         let is_read = self.has_scanned && self.behind.is_empty() && self.shrunk.is_empty();
-        is_read && !self.page.iter().any(is_wanted)
+        is_read && !self.listing.is_repeated() && !self.page.iter().any(is_wanted)
     }
 
-    /// Waits for the next event. No event is lost if the future is dropped, so it can be used in
-    /// `tokio::select!`.
+    /// Waits for the next event. It can be used in `tokio::select!`: if the future is dropped, no
+    /// event is lost, and a running request goes on for the next call. Dropping the subscription
+    /// ends that request.
     ///
     /// # Errors
-    /// Fails if no leader answers in time. Also returns [`StoreError::Shrunk`] once for each stream
-    /// that has lost events, and delivers nothing from that stream until they are restored. After
-    /// any error, the next call continues from the same position.
+    /// Fails if this call has waited the whole time limit for a leader. Also returns
+    /// [`StoreError::Shrunk`] once for each stream that has lost events, and delivers nothing from
+    /// that stream until they are restored. After any error, the next call continues from the same
+    /// position.
     pub async fn next(&mut self) -> Result<Event, StoreError> {
         loop {
             if let Some(event) = self.page.pop_front() {
@@ -174,6 +184,13 @@ impl Subscription {
 
     /// Reads a page of the first stream that is behind, and then lets the other streams have their turn.
     async fn read(&mut self, stream: String, length: u64) -> Result<(), StoreError> {
+        if self.reading.is_repeated() {
+            // Give the read up and scan again, as after an error that was reported. The stream may
+            // have lost the events that we ask for, and the read would then fail forever.
+            (self.reading, self.is_due, self.has_scanned) = (Reading::new(), true, false);
+            self.behind.pop_front();
+            return Ok(());
+        }
         let position = self.position.next(&stream);
         let size = if self.shrunk.contains(&stream) {
             0
@@ -184,22 +201,23 @@ impl Subscription {
         // Also read the id of the event just before the position, if the position knows which id to
         // expect. A different id shows that the stream was reset or overwritten.
         let knows_last = self.position.knows_last(&stream);
-        let last = knows_last.then(|| (stream.as_str(), position - 1));
-        let (name, versions, last) = (&stream, &versions, last.as_slice());
+        let last = knows_last.then(|| position - 1);
+        let request = |store| read_page(store, stream.clone(), last, versions.clone()).boxed();
         let read = if length < position {
-            Ok((Vec::new(), Vec::new()))
+            Ok(((Vec::new(), Vec::new()), false))
         } else {
-            let read = self.store.on_leader(|leader| async move {
-                tokio::try_join!(leader.ids(last), leader.events(name, versions))
-            });
-            read.await
+            let read = self.reading.finish(&self.store, &request).await;
+            read.map(|read| (read.value, read.is_outdated))
         };
         // Remove the stream from the queue even if the read failed. The next scan finds it again.
         self.behind.pop_front();
-        let (last_id, page) = read?;
+        let ((last_id, page), is_outdated) = read?;
         let is_known = |id: &String| self.position.follows(&stream, id);
         if length < position || !last_id.iter().all(|id| id.as_ref().is_some_and(is_known)) {
-            if self.shrunk.insert(stream.clone()) {
+            if is_outdated {
+                // Look again before reporting the loss, because the events may be back by now.
+                (self.is_due, self.has_scanned) = (true, false);
+            } else if self.shrunk.insert(stream.clone()) {
                 return Err(StoreError::Shrunk {
                     stream,
                     length,
@@ -217,8 +235,8 @@ impl Subscription {
         Ok(())
     }
 
-    /// Waits for a reason, and then compares the length of each stream with the position.
-    async fn scan(&mut self) -> Result<(), StoreError> {
+    /// Waits until there is a reason to scan, and the rest after the last scan is over.
+    async fn wait_until_due(&mut self) {
         if !self.is_due {
             tokio::select! {
                 _ = self.push.join_next() => {}
@@ -227,27 +245,36 @@ impl Subscription {
             self.is_due = true;
         }
         sleep_until(self.rest_until).await;
-        self.appended.mark_unchanged();
-        // Listen for the store's notification before the scan, so that an event which the scan just
-        // misses still ends the next wait.
-        self.listen();
-        let stream = self.selection.stream.as_deref();
-        let scanned = self.store.on_leader(|leader| async move {
-            let begin = Instant::now();
-            Ok((leader.lengths(stream).await?, begin.elapsed()))
-        });
-        let (mut lengths, taken) = scanned.await?;
+    }
+
+    /// Waits for a reason, and then compares the length of each stream with the position.
+    async fn scan(&mut self) -> Result<(), StoreError> {
+        if !self.listing.is_pending() {
+            self.wait_until_due().await;
+            self.appended.mark_unchanged();
+            // Listen for the store's notification before the scan, so that an event which the scan
+            // just misses still ends the next wait.
+            self.listen();
+        }
+        let request = |store| list(store, self.selection.stream.clone()).boxed();
+        let listing = self.listing.finish(&self.store, &request).await?;
+        let (mut lengths, taken) = listing.value;
         // Pause for twenty times as long as the scan took, because the leader writes nothing while
         // it lists streams. Scans then use about a twentieth of its time.
-        self.rest_until = Instant::now() + (taken * 20).clamp(REST.0, REST.1);
-        (self.is_due, self.has_scanned) = (false, true);
+        self.rest_until = listing.at + (taken * 20).clamp(REST.0, REST.1);
+        // Use an outdated listing only to find new events. The next scan decides whether we have
+        // caught up, and whether a stream has shrunk.
+        (self.is_due, self.has_scanned) = (listing.is_outdated, !listing.is_outdated);
+        let stream = self.selection.stream.as_deref();
         for seen in self.position.streams() {
             if stream.is_none_or(|stream| stream == seen) && !lengths.contains_key(seen) {
                 lengths.insert(seen.clone(), 0);
             }
         }
         lengths.retain(|stream, length| {
-            *length != self.position.next(stream) || self.shrunk.contains(stream)
+            let position = self.position.next(stream);
+            let is_suspect = *length < position || self.shrunk.contains(stream);
+            *length > position || is_suspect && !listing.is_outdated
         });
         self.behind = lengths.into_iter().collect();
         Ok(())
@@ -266,4 +293,32 @@ impl Subscription {
             }
         });
     }
+}
+
+/// Returns the length of one stream or of all, and the time that the leader needed for that.
+async fn list(
+    store: Store,
+    stream: Option<String>,
+) -> Result<(BTreeMap<String, u64>, Duration), StoreError> {
+    let stream = stream.as_deref();
+    let listing = store.on_leader(|leader| async move {
+        let begin = Instant::now();
+        Ok((leader.lengths(stream).await?, begin.elapsed()))
+    });
+    listing.await
+}
+
+/// Returns the id of the event at the version `last`, if given, and the events at `versions`.
+async fn read_page(
+    store: Store,
+    stream: String,
+    last: Option<u64>,
+    versions: Vec<u64>,
+) -> Result<(Vec<Option<String>>, Vec<Event>), StoreError> {
+    let last = last.map(|version| (stream.as_str(), version));
+    let (stream, versions, last) = (&stream, &versions, last.as_slice());
+    let page = store.on_leader(|leader| async move {
+        tokio::try_join!(leader.ids(last), leader.events(stream, versions))
+    });
+    page.await
 }

@@ -145,6 +145,9 @@ enum Access {
 
 struct Core {
     settings: RuntimeSettings,
+    /// The tokio runtime in which this node was started.
+    #[cfg(feature = "eventstore")]
+    tokio: tokio::runtime::Handle,
     is_hidden: AtomicBool,
     why_hidden: Mutex<Option<String>>,
     processes: RwLock<HashMap<(u32, u32), Arc<Entry>>>,
@@ -241,6 +244,8 @@ impl Runtime {
     ) -> (Runtime, UnboundedReceiver<PeerEvent>) {
         let (events, receiver) = unbounded_channel();
         let core = Arc::new(Core {
+            #[cfg(feature = "eventstore")]
+            tokio: tokio::runtime::Handle::current(),
             is_hidden: AtomicBool::new(settings.hidden),
             why_hidden: Mutex::default(),
             processes: RwLock::default(),
@@ -280,6 +285,13 @@ impl Runtime {
         let runtime = Runtime(core, Access::All);
         ticker::start(&runtime);
         (runtime, receiver)
+    }
+
+    /// Returns the tokio runtime for tasks that outlive a call. The caller's own runtime may be
+    /// idle or gone after that call.
+    #[cfg(feature = "eventstore")]
+    pub(crate) fn tokio(&self) -> &tokio::runtime::Handle {
+        &self.0.tokio
     }
 
     /// Returns a handle that cannot stop the runtime, end its connections, or change its settings.
