@@ -9,10 +9,16 @@ use interop::{BeamNode, Otp, SpawnGuarded as _};
 use serde_json::{Value, json};
 
 use crate::harness::on_ground;
-use crate::visit::ground::{COOKIE, LIMIT, PEER, Target, beamlink, with_each};
+use crate::visit::ground::{COOKIE, LIMIT, PEER, Said, Target, beamlink, with_each};
 
 /// Returns the status and the value of `--json`.
 pub(super) fn report(ground: &Target, words: &[&str]) -> (Option<i32>, Value) {
+    let (said, value) = said_and_report(ground, words);
+    (said.status, value)
+}
+
+/// Returns all that the command has said, and the value of `--json`.
+fn said_and_report(ground: &Target, words: &[&str]) -> (Said, Value) {
     let said = ground.command(
         &[&["inspect", "--json", "--interval", "1s"], words].concat(),
         "",
@@ -25,7 +31,7 @@ pub(super) fn report(ground: &Target, words: &[&str]) -> (Option<i32>, Value) {
     let first = first.unwrap_or_default();
     let told: Value = serde_json::from_str(first).unwrap_or_else(|_| panic!("{said:?}"));
     assert!(told["value"]["findings"].is_array(), "{said:?}");
-    (said.status, told["value"].clone())
+    (said, told["value"].clone())
 }
 
 /// Returns the status and the findings.
@@ -544,9 +550,9 @@ fn calls_are_followed_to_other_nodes_and_to_a_frozen_one() {
         ground
             .beam
             .value("spawn(GenServer, :call, [{:db, :c@localhost}, :get, :infinity])");
-        let (status, findings) = inspect(ground, &[PEER, "--all"]);
-        // On a busy machine, the handshake with the frozen node times out before the command ends.
-        assert!(matches!(status, Some(13 | 16)), "{status:?}");
+        let (said, value) = said_and_report(ground, &[PEER, "--all"]);
+        assert_eq!(said.status, Some(16), "{said:?}");
+        let findings = &value["findings"];
         let silent = json!({"node": "c@localhost", "name": "db", "pid": "unknown"});
         assert_eq!(findings[0]["process"], silent, "{findings:?}");
         others[1].thaw();
