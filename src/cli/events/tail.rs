@@ -34,7 +34,9 @@ pub(super) struct Tail {
     /// Begin with the first event of each stream
     #[arg(long, conflicts_with = "from")]
     from_start: bool,
-    /// Keep the position in this file, and continue from it if it exists
+    /// Keep the position in this file, and continue from it if it exists. An event counts once it
+    /// is written, so the next run skips those that still waited in a pipe. docs/EVENTSTORE.md
+    /// shows batches that miss nothing
     #[arg(long, value_name = "FILE")]
     position: Option<PathBuf>,
     #[command(flatten)]
