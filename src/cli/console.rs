@@ -9,10 +9,11 @@ use std::io::{self, ErrorKind, Write};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use anstream::{AutoStream, ColorChoice};
 use beamlink::NodeName;
 
 use super::exit::Exit;
-use super::foreign;
+use super::{foreign, stdio};
 
 /// Why something is missing from stdout.
 static OUTPUT_LOST: OnceLock<String> = OnceLock::new();
@@ -44,7 +45,7 @@ pub(crate) fn try_print(text: &str) -> io::Result<()> {
 /// # Errors
 /// Stdout takes no more: the command should end.
 pub(crate) fn try_print_bytes(bytes: &[u8]) -> io::Result<()> {
-    let written = write(io::stdout().lock(), bytes);
+    let written = write(stdio::stdout(), bytes);
     note_output(&written);
     written
 }
@@ -52,14 +53,14 @@ pub(crate) fn try_print_bytes(bytes: &[u8]) -> io::Result<()> {
 /// Writes `beamlink: MESSAGE` to stderr.
 pub(crate) fn error(message: impl Display) {
     let line = foreign::without_passwords(&format!("beamlink: {message}\n"));
-    let written = write(io::stderr().lock(), foreign::lines(&line).as_bytes());
+    let written = write(stdio::stderr(), foreign::lines(&line).as_bytes());
     note_message(&written);
 }
 
 /// Writes a log event of a node to stderr: `[LEVEL] TEXT`.
 pub(crate) fn log(label: Option<&NodeName>, level: impl Display, text: &str) {
     let line = foreign::labelled(label, &format!("[{level}] {text}\n"));
-    let written = write(io::stderr().lock(), foreign::lines(&line).as_bytes());
+    let written = write(stdio::stderr(), foreign::lines(&line).as_bytes());
     note_message(&written);
 }
 
@@ -75,19 +76,24 @@ pub(crate) fn note(message: impl Display) {
 
 /// Writes the help that was asked for, or what is wrong with the command line, and returns the status for it.
 pub(crate) fn help_or_usage(error: &clap::Error) -> Exit {
+    // Choose the colours as clap does, but write the text ourselves, because clap fails on a stream
+    // that would block.
+    let styled = error.render();
+    let text = |choice| match choice {
+        ColorChoice::Never => styled.to_string(),
+        _ => styled.ansi().to_string(),
+    };
     if !error.use_stderr() {
-        note_output(&error.print().and_then(|()| io::stdout().flush()));
+        print_bytes(text(AutoStream::choice(&io::stdout())).as_bytes());
         return Exit::Done;
     }
-    let text = error.render().to_string();
-    let shown = foreign::without_passwords(&text);
-    // Let clap print the message in colour, unless it contains a password. In that case, print our
-    // plain copy without the password.
-    note_message(&if shown == text {
-        error.print()
-    } else {
-        write(io::stderr().lock(), shown.as_bytes())
-    });
+    // Print a message that contains a password without that password, and without colours.
+    let plain = styled.to_string();
+    let mut shown = foreign::without_passwords(&plain);
+    if shown == plain {
+        shown = text(AutoStream::choice(&io::stderr()));
+    }
+    note_message(&write(stdio::stderr(), shown.as_bytes()));
     Exit::Usage
 }
 

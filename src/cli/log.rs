@@ -5,6 +5,7 @@ use std::io::{self, Write};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use std::time::Duration;
 
+use super::stdio::Blocking;
 use crate::lock::Lock;
 
 /// The number of bytes that may wait for the reader. Further lines are lost and counted.
@@ -89,7 +90,7 @@ impl Scribe {
     /// # Errors
     /// What the system says when it has no thread for it.
     pub(super) fn start() -> io::Result<Scribe> {
-        Scribe::writing_to(io::stderr())
+        Scribe::writing_to(Blocking(io::stderr()))
     }
 
     fn writing_to(to: impl Write + Send + 'static) -> io::Result<Scribe> {

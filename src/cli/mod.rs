@@ -27,6 +27,7 @@ mod remote;
 mod service;
 mod settings;
 mod signals;
+mod stdio;
 mod term;
 mod terminal;
 mod time;
@@ -135,6 +136,7 @@ struct JoinArgs {
 
 /// Runs the command that the arguments name.
 pub(crate) fn run() -> ExitCode {
+    signals::exit_at_signals_as_process_1();
     let words = settings::with_dashed_secrets(std::env::args_os());
     let parser = Cli::command();
     let matches = match words.get(1).and_then(|word| parser.find_subcommand(word)) {

@@ -14,15 +14,15 @@ use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Layer, Registry};
 
-use super::foreign;
 use super::terminal::is_in_colour;
+use super::{foreign, stdio};
 
 /// A layer that takes spans.
 pub(crate) type SpanLayer = Box<dyn Layer<Registry> + Send + Sync>;
 
 /// Starts the log on stderr, in colour on a terminal unless `NO_COLOR` is set.
 pub(crate) fn start_log(filter: &str, format: LogFormat) {
-    start_log_with(None, filter, format, io::stderr);
+    start_log_with(None, filter, format, stdio::stderr);
 }
 
 /// The same by way of `stderr`; spans go to `spans`, whatever is logged.

@@ -1,14 +1,48 @@
-//! The signals on which a command that keeps running leaves.
+//! The signals that stop a command.
 
 use std::io::{self, IsTerminal as _};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
+use beamlink_wire::signal::is_ignored;
+use rustix::process::Signal as Number;
+use signal_hook::flag::register_conditional_shutdown;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::timeout;
 
 /// How often to check whether the terminal has closed. If the closing causes a SIGHUP, that signal
 /// arrives within this time.
 const TERMINAL_CHECK: Duration = Duration::from_secs(2);
+
+/// The signals that stop a command, each with a flag that is set until the command handles it.
+static UNHANDLED: LazyLock<[(Number, Arc<AtomicBool>); 3]> = LazyLock::new(|| {
+    [Number::INT, Number::TERM, Number::HUP].map(|number| (number, Arc::new(AtomicBool::new(true))))
+});
+
+/// Makes process 1 exit with 128 plus the number of a signal that the command does not handle.
+/// Linux gives process 1 no signal for which it has no handler, so Ctrl+C would not stop a command
+/// in a container. In any other process, this function does nothing.
+pub(super) fn exit_at_signals_as_process_1() {
+    if std::process::id() != 1 {
+        return;
+    }
+    // Leave out a signal that our parent has set to be ignored, as `nohup` does.
+    for (number, is_unhandled) in UNHANDLED.iter().filter(|(number, _)| !is_ignored(*number)) {
+        let number = number.as_raw();
+        // Ignore an error. The command can do its work without this handler.
+        let _ = register_conditional_shutdown(number, 128 + number, is_unhandled.clone());
+    }
+}
+
+/// Installs the command's own handler for a signal, in place of the exit of process 1.
+fn handle(number: Number) -> io::Result<Signal> {
+    let signal = signal(SignalKind::from_raw(number.as_raw()))?;
+    if let Some((_, is_unhandled)) = UNHANDLED.iter().find(|(known, _)| *known == number) {
+        is_unhandled.store(false, Ordering::SeqCst);
+    }
+    Ok(signal)
+}
 
 pub(super) struct Signals {
     terminate: Signal,
@@ -18,8 +52,8 @@ pub(super) struct Signals {
 impl Signals {
     pub(super) fn new() -> io::Result<Signals> {
         Ok(Signals {
-            terminate: signal(SignalKind::terminate())?,
-            interrupt: signal(SignalKind::interrupt())?,
+            terminate: handle(Number::TERM)?,
+            interrupt: handle(Number::INT)?,
         })
     }
 
@@ -45,7 +79,7 @@ impl Hangup {
         // makes the first process of a job the leader of its group, whose id is that pid.
         let foreground = rustix::termios::tcgetpgrp(io::stderr());
         Ok(Hangup {
-            signal: signal(SignalKind::hangup())?,
+            signal: handle(Number::HUP)?,
             had_terminal: foreground == Ok(rustix::process::getpid()),
         })
     }

@@ -6,7 +6,7 @@ use data_encoding::{BASE64, HEXLOWER, HEXLOWER_PERMISSIVE};
 
 use super::exit::Exit;
 use super::visit::{Failure, Format, tell, words};
-use super::{console, foreign, limits};
+use super::{console, foreign, limits, stdio};
 
 /// Encode terms as Erlang's External Term Format, and decode them
 #[derive(clap::Args)]
@@ -110,7 +110,7 @@ pub(crate) fn run(args: &TermArgs) -> Exit {
 fn input(given: Option<&str>) -> Result<Vec<u8>, Failure> {
     match given {
         Some(given) if given != "-" => Ok(given.as_bytes().to_vec()),
-        _ => limits::read_all(std::io::stdin().lock())
+        _ => limits::read_all(stdio::stdin())
             .map_err(|error| Failure::usage(format!("stdin: {error}"))),
     }
 }

@@ -7,7 +7,7 @@ use std::process::{Command, Output, Stdio};
 use interop::SpawnGuarded as _;
 
 use crate::cli::join::Join;
-use crate::harness::closed_pipe;
+use crate::harness::{closed_pipe, run_non_blocking};
 
 const PEER: &str = "zz_peer@127.0.0.1";
 
@@ -122,6 +122,38 @@ fn a_full_disk_is_status_19_and_a_closed_pipe_is_no_fault() {
         let unheard = run(&words, Stdio::piped(), closed_pipe());
         assert_eq!(unheard.status.code(), usual.status.code(), "{words:?}");
     }
+}
+
+#[test]
+fn a_stream_that_would_block_is_waited_for() {
+    let ground = Targets::start();
+    let mut commands = ground.commands();
+    commands.extend([vec!["jion"], vec!["ping", "a@127.0.0.1=1"]]);
+    let check = |words: &[&str]| {
+        let usual = run(words, Stdio::piped(), Stdio::piped());
+        let mut command = Command::new(env!("CARGO_BIN_EXE_beamlink"));
+        command.args(words).env_clear();
+        command.env("RELEASE_COOKIE", "monster_cookie");
+        let (status, output) = run_non_blocking(command, b"");
+        let lines = |bytes: &[u8]| bytes.iter().filter(|byte| **byte == b'\n').count();
+        let expected = lines(&usual.stdout) + lines(&usual.stderr);
+        assert_eq!(
+            (status, lines(&output)),
+            (usual.status.code(), expected),
+            "{words:?}"
+        );
+        assert!(!output.is_empty(), "{words:?}");
+    };
+    // Run together only those that visit no node, because a report may list other visits.
+    let (visits, others): (Vec<_>, Vec<_>) = commands
+        .iter()
+        .partition(|words| words.contains(&&*ground.node));
+    std::thread::scope(|threads| {
+        for words in others {
+            threads.spawn(move || check(words));
+        }
+        visits.into_iter().for_each(|words| check(words));
+    });
 }
 
 #[test]

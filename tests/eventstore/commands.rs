@@ -20,6 +20,7 @@ fn programs_use_the_store() {
     on_ground(&[
         health_names_the_leader,
         a_stream_is_copied,
+        streams_that_would_block_are_waited_for,
         a_printed_pid_is_stored,
         failures_have_a_status_and_a_reason,
         tail_continues_after_ctrl_z,
@@ -302,4 +303,24 @@ pub(crate) fn health_fails_without_a_quorum(ground: &mut OpenStore) {
         said.contains("no quorum: 1 of 3") && said.contains("no answer  unknown"),
         "{said}"
     );
+}
+
+fn streams_that_would_block_are_waited_for(ground: &mut OpenStore) {
+    let run = |words: &str, input: &[u8]| {
+        let (status, output) = crate::harness::run_non_blocking(events(ground, words), input);
+        assert_eq!(
+            status,
+            Some(0),
+            "{words}: {}",
+            String::from_utf8_lossy(&output)
+        );
+        output
+    };
+    let line = format!("{}\n", json!({"type": "t", "data": "x".repeat(100_000)}));
+    run("append waited", line.repeat(10).as_bytes());
+    let read = String::from_utf8(run("read waited --json", b"")).unwrap();
+    assert_eq!(read.lines().filter(|line| line.len() > 100_000).count(), 10);
+    let export = events(ground, "export -").output().unwrap().stdout;
+    assert!(run("export -", b"").len() > export.len());
+    run("import -", &export);
 }

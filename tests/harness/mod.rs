@@ -63,3 +63,31 @@ macro_rules! extends {
     };
 }
 pub(crate) use extends;
+
+/// Runs `command` with streams in non-blocking mode, as beside OpenSSH. For the first second, stdin
+/// is empty, and the stream that stdout and stderr share is full. Returns the status and the output.
+pub(crate) fn run_non_blocking(mut command: Command, input: &[u8]) -> (Option<i32>, Vec<u8>) {
+    use std::io::{Read as _, Write as _};
+    use std::os::fd::OwnedFd;
+    use std::os::unix::net::UnixStream;
+
+    let [(mut writer, stdin), (mut reader, mut stdout)] = [(); 2].map(|()| {
+        let (ours, theirs) = UnixStream::pair().unwrap();
+        theirs.set_nonblocking(true).unwrap();
+        (ours, theirs)
+    });
+    let filling: usize = std::iter::from_fn(|| stdout.write(&[0; 1024]).ok()).sum();
+    command.stdin(OwnedFd::from(stdin));
+    command.stderr(OwnedFd::from(stdout.try_clone().unwrap()));
+    command.stdout(OwnedFd::from(stdout));
+    let mut child = interop::SpawnGuarded::spawn_guarded(&mut command).unwrap();
+    // The command keeps its copies of the streams open.
+    drop(command);
+    std::thread::sleep(std::time::Duration::from_secs(1));
+    let mut output = Vec::new();
+    std::thread::scope(|threads| {
+        threads.spawn(move || writer.write_all(input));
+        reader.read_to_end(&mut output).unwrap();
+    });
+    (child.wait().unwrap().code(), output.split_off(filling))
+}

@@ -21,6 +21,8 @@ pub mod proc_net;
 #[doc(hidden)]
 pub mod sealed;
 pub mod shell;
+#[doc(hidden)]
+pub mod signal;
 pub mod via;
 
 use beamlink_term as term;

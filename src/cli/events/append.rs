@@ -20,7 +20,7 @@ use crate::cli::settings::Visit;
 use crate::cli::signals::Signals;
 use crate::cli::visit::pids::{self, Pids};
 use crate::cli::visit::{AT_ONCE, Answer, Failure, words};
-use crate::cli::{console, limits};
+use crate::cli::{console, limits, stdio};
 
 /// The most events of one request. The store applies nothing else while it writes them.
 const BATCH: usize = 20;
@@ -190,7 +190,7 @@ impl Append {
         // takes as many permits as its `weight`, and the total is the limit for a single line.
         let (room, tokio) = (Arc::new(Semaphore::new(limits::text())), Handle::current());
         let reading = tokio::task::spawn_blocking(move || {
-            input::read(io::stdin().lock(), merge, &mut |number, line| {
+            input::read(stdio::stdin(), merge, &mut |number, line| {
                 let permit = tokio.block_on(room.clone().acquire_many_owned(line.weight as u32));
                 sender.blocking_send(((number, line.event), permit)).is_ok()
             })

@@ -19,6 +19,7 @@ use super::sides;
 use crate::cli::exit::Exit;
 use crate::cli::settings::Visit;
 use crate::cli::signals::Signals;
+use crate::cli::stdio::Blocking;
 use crate::cli::visit::{Answer, Failure};
 use crate::cli::{console, limits};
 
@@ -81,7 +82,7 @@ impl Action for Export {
                 return backup.save(&self.file).await.map(|it| (it.counts, it.kept));
             }
             let stdout = duplicate(io::stdout()).map_err(BackupError::Write)?;
-            Ok((backup.export(stdout).await?, None))
+            Ok((backup.export(Blocking(stdout)).await?, None))
         };
         let (counts, kept) =
             until_signal(export, Exit::Unwritten, "the export was not completed").await??;
@@ -216,7 +217,13 @@ impl Import {
         let progress = Progress::new("imported");
         let backup = store.backup().keep_both(self.keep_both);
         let backup = backup.on_progress(|done, total| progress.show(done, total));
-        let imported = until_signal(backup.import_file(file), Exit::Remote, CONTINUE).await?;
+        let import = async {
+            match is_checked_first {
+                true => backup.import_file(file).await,
+                false => backup.import(Blocking(file)).await,
+            }
+        };
+        let imported = until_signal(import, Exit::Remote, CONTINUE).await?;
         imported.map_err(|error| match error {
             BackupError::Store(error) => incomplete(error.into()),
             BackupError::Format(error) => self.refused(path, &error, is_checked_first),

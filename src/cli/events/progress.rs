@@ -4,6 +4,8 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
+use crate::cli::stdio;
+
 const INTERVAL: Duration = Duration::from_millis(100);
 const ERASE_LINE: &str = "\r\x1b[K";
 
@@ -32,7 +34,7 @@ impl Progress {
             *shown = Some(Instant::now());
             let total = total.map_or_else(String::new, |total| format!(" of {total}"));
             let line = format!("{ERASE_LINE}{} {done}{total} records", self.verb);
-            let _ = io::stderr().write_all(line.as_bytes());
+            let _ = stdio::stderr().write_all(line.as_bytes());
         }
     }
 }
@@ -40,7 +42,7 @@ impl Progress {
 impl Drop for Progress {
     fn drop(&mut self) {
         if self.shown.get_mut().is_ok_and(|shown| shown.is_some()) {
-            let _ = io::stderr().write_all(ERASE_LINE.as_bytes());
+            let _ = stdio::stderr().write_all(ERASE_LINE.as_bytes());
         }
     }
 }

@@ -16,7 +16,7 @@ use super::leader::{Ask, Input, Job, Size};
 use super::output::Output;
 use super::text;
 use crate::cli::terminal::is_in_colour;
-use crate::cli::{console, foreign, limits};
+use crate::cli::{console, foreign, limits, stdio};
 use crate::encoding::in_utf8;
 
 /// How the shells begin their first line, which a pipe does not get.
@@ -248,7 +248,7 @@ fn next_line(input: &mut Option<Box<dyn BufRead>>) -> io::Result<Vec<u8>> {
 
 /// Returns stdin as UTF-8 without a byte-order mark. Input in UTF-16 is read to its end first.
 fn stdin() -> io::Result<Box<dyn BufRead>> {
-    let mut stdin = io::stdin().lock();
+    let mut stdin = stdio::stdin();
     match stdin.fill_buf() {
         Ok([0xef, 0xbb, 0xbf, ..]) => stdin.consume(3),
         Ok([0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [_, 0, ..] | [0, ..]) => {

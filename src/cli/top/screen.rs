@@ -1,17 +1,22 @@
 //! I/O: takes over the terminal, draws each answer and passes on the keys.
 
-use std::io::{self, IsTerminal as _};
+use std::io::{self, IsTerminal as _, Stdout};
 use std::mem::ManuallyDrop;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
 
+use ratatui::backend::CrosstermBackend;
+use ratatui::crossterm::cursor::Show;
 use ratatui::crossterm::event::{self, Event, KeyEvent};
-use ratatui::{DefaultTerminal, Frame};
+use ratatui::crossterm::execute;
+use ratatui::crossterm::terminal::{LeaveAlternateScreen, disable_raw_mode};
+use ratatui::{Frame, Terminal};
 use rustix::io::Errno;
 
 use super::model::Step;
 use crate::cli::exit::Exit;
+use crate::cli::stdio::Blocking;
 use crate::cli::visit::Failure;
 
 /// How long we wait for a key before we look for an answer.
@@ -41,10 +46,13 @@ pub(super) fn show<S: Screen>(
     let shown = ratatui::try_init().and_then(|terminal| {
         // Avoid the terminal's `Drop` and `ratatui::restore`, and restore it by hand. Both print
         // their errors with `eprintln!`, which panics if the terminal is gone.
-        let mut terminal = ManuallyDrop::new(terminal);
-        let shown = run(&mut terminal, screen, answers, stop);
-        let _ = ratatui::try_restore();
-        let _ = terminal.show_cursor();
+        let _ = ManuallyDrop::new(terminal);
+        // Draw through a second `Terminal`, because that of `try_init` fails if stdout would block.
+        let terminal = Terminal::new(CrosstermBackend::new(Blocking(io::stdout())));
+        let shown = terminal
+            .and_then(|terminal| run(&mut ManuallyDrop::new(terminal), screen, answers, stop));
+        let _ = disable_raw_mode();
+        let _ = execute!(Blocking(io::stdout()), LeaveAlternateScreen, Show);
         shown
     });
     match shown {
@@ -61,7 +69,7 @@ pub(super) fn show<S: Screen>(
 }
 
 fn run<S: Screen>(
-    terminal: &mut DefaultTerminal,
+    terminal: &mut Terminal<CrosstermBackend<Blocking<Stdout>>>,
     mut screen: S,
     answers: &Receiver<S::Answer>,
     stop: &AtomicBool,

@@ -14,7 +14,7 @@ use tokio::sync::SetOnce;
 use super::Failure;
 use crate::cli::exit::Exit;
 use crate::cli::settings::Visit;
-use crate::cli::{console, limits};
+use crate::cli::{console, limits, stdio};
 use crate::lock::Lock;
 
 /// How long remote code may keep running after a write to stdout has failed. Most code finishes in
@@ -87,7 +87,7 @@ impl Printed {
     /// Returns the function that reads a line of stdin for the code.
     pub(super) fn read(&self) -> impl FnMut() -> Option<String> + Send + 'static {
         let printed = self.clone();
-        move || match limits::read_line(io::stdin().lock()) {
+        move || match limits::read_line(stdio::stdin()) {
             Ok(line) => (!line.is_empty()).then(|| String::from_utf8_lossy(&line).into_owned()),
             Err(error) => {
                 printed.fail(Failure::usage(format!("stdin: {error}")));

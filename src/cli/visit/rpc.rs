@@ -1,7 +1,5 @@
 //! `beamlink rpc`: code that a node evaluates.
 
-use std::io;
-
 use beamlink::node::Visitor;
 use beamlink::otp::erpc::RpcError;
 use beamlink::otp::eval::EvalError;
@@ -13,7 +11,7 @@ use super::all::{All, ForAll};
 use super::printed::PrintedByNode;
 use super::{AS_LONG_AS_IT_TAKES, Answer, Command, Failure, Format, Target};
 use crate::cli::settings::Visit;
-use crate::cli::{console, foreign, limits};
+use crate::cli::{console, foreign, limits, stdio};
 use crate::encoding::in_utf8;
 
 /// Evaluate an expression on a node
@@ -59,7 +57,7 @@ impl Command for RpcArgs {
     fn check(&mut self) -> Result<(), Failure> {
         if self.expression.as_deref().is_none_or(|text| text == "-") {
             let failed = |error: &dyn std::fmt::Display| Failure::usage(format!("stdin: {error}"));
-            let read = limits::read_all(io::stdin().lock()).map_err(|error| failed(&error))?;
+            let read = limits::read_all(stdio::stdin()).map_err(|error| failed(&error))?;
             let text =
                 String::from_utf8(in_utf8(read.into()).to_vec()).map_err(|error| failed(&error))?;
             self.expression = Some(text);

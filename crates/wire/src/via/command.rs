@@ -185,10 +185,7 @@ fn kill(mut child: Child) -> Option<ExitStatus> {
 /// Returns whether the kernel would not stop the command, which must then have the terminal from
 /// its start. tmux and the `$(…)` of a shell start programs so.
 fn ignores_ttin() -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
-    mask.is_some_and(|mask| mask >> (Signal::TTIN.as_raw() - 1) & 1 == 1)
+    crate::signal::is_ignored(Signal::TTIN)
 }
 
 /// Returns the word that is appended to `command` to start a shell, normally `sh`. For
