@@ -65,7 +65,7 @@ macro_rules! extends {
 pub(crate) use extends;
 
 /// Runs `command` with streams in non-blocking mode, as beside OpenSSH. For the first second, stdin
-/// is empty, and the stream that stdout and stderr share is full. Returns the status and the output.
+/// is empty, and the stream that stdout and stderr share is full. Returns status and output.
 pub(crate) fn run_non_blocking(mut command: Command, input: &[u8]) -> (Option<i32>, Vec<u8>) {
     use std::io::{Read as _, Write as _};
     use std::os::fd::OwnedFd;
