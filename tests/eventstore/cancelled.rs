@@ -26,11 +26,14 @@ fn cancelled_futures() {
 
 #[test]
 #[ignore = "system"]
+fn cancelled_futures_beside_a_silent_leader() {
+    on_ground(&[a_silent_leader_is_given_up_under_a_short_limit]);
+}
+
+#[test]
+#[ignore = "system"]
 fn cancelled_futures_beside_a_failing_leader() {
-    on_ground(&[
-        a_silent_leader_is_given_up_under_a_short_limit,
-        each_event_arrives_once_and_in_order,
-    ]);
+    on_ground(&[each_event_arrives_once_and_in_order]);
 }
 
 /// Polls `future` once, and drops it.
@@ -153,7 +156,17 @@ fn cancelled_callers_leave_one_task_and_no_write(ground: &mut OpenStore) {
 fn a_silent_leader_is_given_up_under_a_short_limit(ground: &mut OpenStore) {
     let leader = ground.leader();
     ground.append("silent", NoStream, "a").unwrap();
-    ground.cluster.members[leader].freeze();
+    let silent = ground.cluster.members.remove(leader);
+    silent.freeze();
+    // Tell the stand-in that the leader is down, because it has no election timeout.
+    let down = format!(
+        "table = Fixture.EventStore.Raft; \
+         :ets.whereis(table) == :undefined or :ets.insert(table, {{{{:down, :\"{}\"}}}})",
+        silent.name()
+    );
+    for member in 0..2 {
+        assert_eq!(ground.ask(member, &down), "true");
+    }
     let (store, begin) = (
         ground.store.with_timeout(Duration::from_secs(1)),
         Instant::now(),
@@ -165,7 +178,7 @@ fn a_silent_leader_is_given_up_under_a_short_limit(ground: &mut OpenStore) {
         // The connection to the frozen node lasts at least 45 s.
         assert!(begin.elapsed() < Duration::from_secs(40));
     }
-    ground.cluster.members[leader].thaw();
+    silent.kill9();
     let read = ground.run(ground.store.read("silent").all()).unwrap();
     assert_eq!(
         Vec::from_iter(read.iter().map(|event| &event.id)),
