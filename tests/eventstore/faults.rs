@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use beamlink::eventstore::Expected::{Any, Version};
-use beamlink::eventstore::{AppendError, Store, StoreError};
+use beamlink::eventstore::{AppendError, Position, Selection, Store, StoreError};
 use interop::BeamNode;
 use tokio::task::JoinHandle;
 
 use crate::eventstore::ground::{COOKIE, LIMIT, OpenStore, events, eventually, on_ground};
+use crate::visit::surroundings::Login;
 
 #[test]
 fn a_failing_store() {
@@ -167,4 +168,34 @@ fn the_leader_dies_with_a_request(ground: &mut OpenStore) {
     fail(ground, "killed", |error| {
         *error == AppendError::NotStored(no_quorum.clone())
     });
+}
+
+#[test]
+#[ignore = "system"]
+fn a_subscription_waits_between_logins_through_ssh() {
+    on_ground(&[|ground| {
+        let login = Login::new("ssh");
+        let visitor = beamlink::connect(ground.cluster.members[0].name()).cookie(COOKIE);
+        let visitor = visitor.epmd_port(ground.epmd.port()).via(&login.command());
+        let visitor = ground.run(visitor.reconnect().into_future()).unwrap();
+        let store = ground.run(Store::open(&visitor, "reg_gh")).unwrap();
+        let mut subscription = store.subscribe(Selection::stream("ssh"), Position::start());
+        let event = ground.tokio.spawn(async move {
+            loop {
+                if let Ok(event) = subscription.next().await {
+                    return event;
+                }
+            }
+        });
+        let before = login.starts();
+        login.set_down(true);
+        ground.ask(0, "Enum.each(Node.list(:hidden), &Node.disconnect/1)");
+        ground.until(|| login.starts() >= before + 2, true);
+        std::thread::sleep(Duration::from_secs(5));
+        assert_eq!(login.starts(), before + 2);
+        login.set_down(false);
+        ground.append("ssh", Any, "a").unwrap();
+        ground.until(|| event.is_finished(), true);
+        assert_eq!(ground.run(event).unwrap().id, "a");
+    }]);
 }

@@ -30,7 +30,7 @@ mod sessions;
 mod shell;
 mod shell_endings;
 mod silence;
-mod surroundings;
+pub(crate) mod surroundings;
 mod tmux;
 mod top;
 mod trace;

@@ -148,10 +148,10 @@ fn tmout_stops_no_watchdog_and_reaches_the_program() {
 }
 
 /// A command for `--via` that counts its starts, and can be made to fail.
-struct Login(tempfile::TempDir, &'static str);
+pub(crate) struct Login(tempfile::TempDir, &'static str);
 
 impl Login {
-    fn new(name: &'static str) -> Login {
+    pub(crate) fn new(name: &'static str) -> Login {
         // Name the directory by digits, because random letters could spell `ssh`.
         let prefix = rand::random::<u64>().to_string();
         let directory = tempfile::Builder::new()
@@ -164,12 +164,21 @@ impl Login {
         login
     }
 
-    fn command(&self) -> String {
+    pub(crate) fn command(&self) -> String {
         format!("sh {}", self.0.path().join(self.1).display())
     }
 
-    fn starts(&self) -> usize {
+    pub(crate) fn starts(&self) -> usize {
         fs::read(self.0.path().join("starts")).map_or(0, |lines| lines.len())
+    }
+
+    /// Makes the command fail, or work again.
+    pub(crate) fn set_down(&self, is_down: bool) {
+        let down = self.0.path().join("down");
+        match is_down {
+            true => fs::write(down, "").unwrap(),
+            false => fs::remove_file(down).unwrap(),
+        }
     }
 
     /// Closes the connection, and returns how often the command is started in the next seconds.
@@ -178,14 +187,14 @@ impl Login {
             .beam
             .wait_until("length(Node.list(:hidden))", "1", LIMIT);
         sleep(Duration::from_secs(1));
-        let (before, down) = (self.starts(), self.0.path().join("down"));
-        fs::write(&down, "").unwrap();
+        let before = self.starts();
+        self.set_down(true);
         ground
             .beam
             .value("Enum.each(Node.list(:hidden), &Node.disconnect/1)");
         ground.until(|| self.starts() >= before + 2, true);
         sleep(Duration::from_secs(5));
-        fs::remove_file(down).unwrap();
+        self.set_down(false);
         self.starts() - before
     }
 }
@@ -212,6 +221,15 @@ fn only_failed_logins_with_ssh_slow_down_a_waiting_command() {
         let once = login.starts();
         expect(bare(ground, &words).args(["--wait", "5"]), 1, "");
         assert!(login.starts() <= 3 * once, "{}", login.starts());
+        // A round whose login fails does not log in again.
+        let before = login.starts();
+        let mut validate = bare(ground, &words);
+        let mut validate = validate.args(["--wait", "9"]).spawn_guarded().unwrap();
+        ground.until(|| login.starts() >= before + once, true);
+        sleep(Duration::from_secs(1));
+        login.set_down(true);
+        validate.wait().unwrap();
+        assert!(login.starts() <= before + once + 1, "{}", login.starts());
     });
 }
 

@@ -25,7 +25,7 @@ use crate::dist::HandshakeError;
 use crate::gossip::Gossip;
 use crate::heartbeats::{Candidate, Candidates, Reason, Recording, Table};
 use crate::interfaces::own_addresses;
-use crate::node::Via;
+use crate::node::{Via, ViaError};
 use crate::runtime::{PeerAddress, Route};
 use crate::{Cookie, NodeName};
 use beamlink_node::discovery::{Access, Reckon};
@@ -280,6 +280,9 @@ impl Visits {
         let unreached = self
             .done
             .values()
+            // Do not retry if the command of `--via` has failed. Another address cannot help then,
+            // and a server may limit logins.
+            .filter(|visit| !matches!(visit.via_error, Some(ViaError::Failed(_))))
             .map(|visit| &visit.examined)
             .filter(|node| {
                 node.stopped().is_some_and(|(stage, _)| stage <= Stage::Tcp)

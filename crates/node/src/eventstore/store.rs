@@ -50,6 +50,9 @@ pub struct Store {
     pub(super) timeout: Duration,
     /// The node that gets the requests in place of the leader. Only an export sets it.
     pub(super) replica: Option<NodeName>,
+    /// Whether the requests are the polls of a subscription. These pause between failed logins
+    /// through ssh, whereas a program's call is never delayed.
+    pub(super) is_polling: bool,
 }
 
 #[derive(Debug)]
@@ -132,6 +135,7 @@ impl Store {
             shared,
             timeout: TIMEOUT,
             replica: None,
+            is_polling: false,
         })
     }
 
@@ -205,6 +209,9 @@ impl Store {
     /// Returns the confirmed leader. A request to it may take half of the time limit, which leaves time to find out what happened.
     pub(super) async fn leader(&self) -> Result<Replica, StoreError> {
         let (locator, limit) = (&self.shared.locator, self.timeout / 2);
+        if self.is_polling {
+            locator.link.runtime().wait_before_login().await;
+        }
         match &self.replica {
             Some(node) => locator
                 .replica(node, limit)

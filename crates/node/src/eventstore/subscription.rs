@@ -28,7 +28,10 @@ impl Store {
     /// Follows the selected events from a position. The store keeps no record of the subscription.
     pub fn subscribe(&self, selection: Selection, from: Position) -> Subscription {
         Subscription {
-            store: self.clone(),
+            store: Store {
+                is_polling: true,
+                ..self.clone()
+            },
             selection,
             position: from,
             last_step: None,

@@ -121,7 +121,8 @@ impl Connect {
     ///
     /// No call is repeated. Calls that were under way fail. Those made while the node is down fail
     /// with `NotSent`, which has the error of the last attempt to connect. All callers share one
-    /// attempt, and the next begins half a second later at the earliest.
+    /// attempt, and the next begins half a second later at the earliest. Through ssh, each attempt
+    /// is a login, so repeat a failed call only every 10 s if the server limits logins.
     ///
     /// While process groups or a PubSub subscription run on its runtime, the visitor reconnects
     /// without a call. Their `broadcast` and `ready` fail while the node is down, and local members

@@ -39,8 +39,8 @@ pub(super) struct Reconnector {
     /// The time and the error of the last attempt, if it failed. The lock is held during an
     /// attempt, so that only one runs at a time.
     failure: Arc<tokio::sync::Mutex<Option<(Instant, ConnectError)>>>,
-    /// Counts all attempts, each of which starts the command of `via`, but delays only those of
-    /// `stay_connected`.
+    /// The pace of logins through ssh. Every failed attempt counts for it, but only attempts in the
+    /// background wait for it.
     pace: Mutex<LoginPace>,
 }
 
@@ -123,6 +123,24 @@ impl Runtime {
         }
     }
 
+    /// Waits until a lasting visit that has lost its connection may log in again in the background.
+    /// It returns at once on any other runtime.
+    pub(crate) async fn wait_before_login(&self) {
+        let Some(reconnector) = self.0.reconnector.get() else {
+            return;
+        };
+        // Check again after each pause, because the attempt of a call may have failed meanwhile.
+        while reconnector.is_lost(self) {
+            // Wait for the result of a running attempt, which holds this lock.
+            drop(reconnector.failure.lock().await);
+            let pace = *reconnector.pace.lock().unpoisoned();
+            match pace.remaining(Instant::now()) {
+                Duration::ZERO => return,
+                pause => tokio::time::sleep(pause).await,
+            }
+        }
+    }
+
     /// Reconnects a lasting visit whenever its connection is lost. A process that only receives
     /// needs this, because it sends nothing that would cause a reconnection. This function never
     /// returns, and does nothing on any other runtime.
@@ -132,7 +150,7 @@ impl Runtime {
         };
         let mut pause = PAUSE;
         loop {
-            reconnector.wait_before_login().await;
+            self.wait_before_login().await;
             self.try_reconnect().await;
             match self.connection(reconnector.visited.peer.get().atom()) {
                 Some(connection) => {
@@ -163,19 +181,6 @@ impl Runtime {
 impl Reconnector {
     fn is_lost(&self, runtime: &Runtime) -> bool {
         !runtime.is_connected(self.visited.peer.get()) && !runtime.is_stopped()
-    }
-
-    /// Waits until a running attempt has ended, and the pace allows another login. It checks again
-    /// after each pause, because an attempt of a call may have failed meanwhile.
-    async fn wait_before_login(&self) {
-        loop {
-            drop(self.failure.lock().await);
-            let pause = self.pace.lock().unpoisoned().remaining(Instant::now());
-            if pause.is_zero() {
-                return;
-            }
-            tokio::time::sleep(pause).await;
-        }
     }
 
     /// Makes one attempt to connect, whose result concurrent callers share. The attempt runs in its

@@ -5,7 +5,8 @@
 # It then removes the directory $2, if given. If that has a file `cleanup`, it first runs the other
 # arguments as a command, and exits with its status.
 pids=
-# Turn TMOUT off, because bash would take it as the time limit of `read`. The cleanup inherits it.
+# Turn TMOUT off for `read`, because bash would take it as a time limit. The cleanup still gets the
+# original value.
 while TMOUT=0 read -r line; do pids=$line; done
 
 for _ in 1 2 3 4 5 6 7 8 9 10; do

@@ -150,7 +150,7 @@ choose_relay() {
 answer hello
 unset own words BASH_ENV ERL_AFLAGS ERL_FLAGS ERL_ZFLAGS
 # Remove TMOUT, because bash would take it as the time limit of each `read`. A profile may have made
-# it read-only, and without `command`, that error would end the shell.
+# it read-only, and without `command`, a failed `unset` would end the shell.
 command unset TMOUT 2>/dev/null
 export mark host port LC_ALL=C
 list_beams

@@ -15,8 +15,8 @@ pub struct LoginPace {
 }
 
 impl LoginPace {
-    /// The pause between two logins. `ufw limit ssh` refuses the sixth connection in 30 s, so this
-    /// leaves room for a login of the user.
+    /// The pause between two logins. `ufw limit ssh` refuses the sixth connection in 30 s, and
+    /// with this pause, an outage causes at most four.
     pub const PAUSE: Duration = Duration::from_secs(10);
 
     /// Returns the pace for `command`. Only a command that contains `ssh` gets pauses.
