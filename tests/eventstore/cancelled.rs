@@ -12,7 +12,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use tokio::time::timeout;
 
-use crate::eventstore::ground::{LIMIT, OpenStore, events, eventually, on_ground};
+use crate::eventstore::ground::{LIMIT, OpenStore, events, eventually, on_ground, open};
 
 #[test]
 fn cancelled_futures() {
@@ -21,6 +21,7 @@ fn cancelled_futures() {
         a_result_that_has_waited_is_no_verdict,
         only_a_call_that_has_waited_reports_an_outage,
         cancelled_callers_leave_one_task_and_no_write,
+        the_time_limit_holds_while_the_runtime_of_the_node_is_idle,
     ]);
 }
 
@@ -86,17 +87,21 @@ fn a_result_that_has_waited_is_no_verdict(ground: &mut OpenStore) {
     let (store, ahead) = (&ground.store, Position::start().with("restored", 1));
     let mut restored = store.subscribe(Selection::stream("restored"), ahead);
     let (mut grown, mut pages) = (follow(store, "grown"), store.read("grown"));
-    // Let each of them start its request, which finds no event.
-    frozen(ground, || {
-        for _ in 0..5 {
-            assert_eq!(poll_once(ground, restored.next()), None);
-            assert_eq!(poll_once(ground, grown.next()), None);
-            assert_eq!(poll_once(ground, pages.next()), None);
-            sleep(Duration::from_millis(20));
-        }
-    });
-    ground.run(store.version("grown")).unwrap();
-    sleep(Duration::from_secs(1));
+    // Let each of them start a request that finds no event. The subscriptions do so twice.
+    for is_last in [false, true] {
+        frozen(ground, || {
+            for _ in 0..5 {
+                assert_eq!(poll_once(ground, restored.next()), None);
+                assert_eq!(poll_once(ground, grown.next()), None);
+                if is_last {
+                    assert_eq!(poll_once(ground, pages.next()), None);
+                }
+                sleep(Duration::from_millis(20));
+            }
+        });
+        ground.run(store.version("grown")).unwrap();
+        sleep(Duration::from_millis(1500));
+    }
     ground.append("restored", NoStream, "a b").unwrap();
     ground.append("grown", NoStream, "a").unwrap();
     sleep(Duration::from_millis(100));
@@ -153,11 +158,27 @@ fn cancelled_callers_leave_one_task_and_no_write(ground: &mut OpenStore) {
     assert!(!streams.keys().any(|name| name.starts_with("unsent")));
 }
 
+fn the_time_limit_holds_while_the_runtime_of_the_node_is_idle(ground: &mut OpenStore) {
+    let mut idle = tokio::runtime::Builder::new_current_thread();
+    let idle = idle.enable_all().build().unwrap();
+    let peer = ground.cluster.members[0].name();
+    let (_node, store) = idle.block_on(open("idle", ground.epmd.port(), peer));
+    let limit = Duration::from_millis(100);
+    let mut pages = store.with_timeout(limit).read("idle");
+    assert_eq!(ground.run(pages.next()), Err(StoreError::Timeout(limit)));
+}
+
 fn a_silent_leader_is_given_up_under_a_short_limit(ground: &mut OpenStore) {
     let leader = ground.leader();
     ground.append("silent", NoStream, "a").unwrap();
+    ground.append("paged", NoStream, "a b").unwrap();
+    // The second page goes to the silent leader, because that was confirmed a moment ago.
+    let patient = ground.store.with_timeout(10 * LIMIT);
+    let mut pages = patient.read("paged").page_size(1);
+    ground.run(pages.next()).unwrap();
     let silent = ground.cluster.members.remove(leader);
     silent.freeze();
+    assert_eq!(poll_once(ground, pages.next()), None);
     // Tell the stand-in that the leader is down, because it has no election timeout.
     let down = format!(
         "table = Fixture.EventStore.Raft; \
@@ -178,6 +199,8 @@ fn a_silent_leader_is_given_up_under_a_short_limit(ground: &mut OpenStore) {
         // The connection to the frozen node lasts at least 45 s.
         assert!(begin.elapsed() < Duration::from_secs(40));
     }
+    assert_eq!(ground.run(pages.next()).unwrap().unwrap()[0].id, "b");
+    assert!(begin.elapsed() < Duration::from_secs(40));
     silent.kill9();
     let read = ground.run(ground.store.read("silent").all()).unwrap();
     assert_eq!(

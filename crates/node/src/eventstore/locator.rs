@@ -81,7 +81,8 @@ pub(super) struct Locator {
     search: Arc<tokio::sync::Mutex<Option<Instant>>>,
     /// Held by the one task that runs a confirmation, and the search after its failure.
     confirming: Arc<tokio::sync::Mutex<()>>,
-    /// The clones of the `Store` share one receiver. The tasks end when that is dropped.
+    /// Tells our tasks when the last clone of the `Store` is gone. The clones share the only
+    /// receiver, so the channel closes then.
     pub(super) stores: watch::Sender<()>,
 }
 
@@ -316,6 +317,29 @@ impl Locator {
         }
         state.confirmed = members.is_ok().then(|| (leader, Instant::now()));
         members.map(|_| replica)
+    }
+
+    /// Waits for `read`, which was sent to `leader`, but fails as soon as another leader is
+    /// confirmed. A leader that goes silent would otherwise hold the read until its time limit.
+    pub(super) async fn unless_replaced<T>(
+        self: &Arc<Self>,
+        leader: &Replica,
+        read: impl Future<Output = Result<T, StoreError>>,
+    ) -> Result<T, StoreError> {
+        let replaced = async {
+            loop {
+                sleep(AT_ONCE).await;
+                let current = Box::pin(self.leader(leader.limit)).await;
+                if current.is_ok_and(|current| current.node != leader.node) {
+                    return;
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            result = read => result,
+            () = replaced => Err(StoreError::NoLeader),
+        }
     }
 
     /// Returns the leader if it was confirmed a moment ago. What it reads may be out of date.

@@ -27,6 +27,7 @@ impl Store {
                 page: PAGE,
             },
             left: None,
+            is_read_again: false,
             reading: Reading::new(),
         }
     }
@@ -55,7 +56,9 @@ pub struct Pages {
     window: Window,
     /// The versions that are still to be read, once the length of the stream is known.
     left: Option<Range<u64>>,
-    /// Reads the next page, and returns it with the versions that were left before it.
+    /// Whether the first page was requested again because it was outdated.
+    is_read_again: bool,
+    /// Reads the next page. Its result also has the versions to read, including that page's.
     reading: Reading<(Vec<Event>, Range<u64>)>,
 }
 
@@ -90,7 +93,8 @@ impl Pages {
     }
 
     /// Returns the next page, which is never empty, or `None` at the end. If the future is
-    /// dropped, the read goes on, and the next call continues it. No event is skipped.
+    /// dropped, the read goes on, and the next call continues it. No event is skipped, but
+    /// those that were appended after the first call began may lie beyond the end.
     ///
     /// # Errors
     /// Fails if no leader answers within the time limit, counted from the start of this call. The
@@ -103,10 +107,12 @@ impl Pages {
             |store| read_page(store, self.stream.clone(), self.window, self.left.clone()).boxed();
         let (events, left) = loop {
             let page = self.reading.finish(&self.store, &request).await?;
-            // Read an outdated first page again, because it fixes the end of all pages.
-            if !page.is_outdated || self.left.is_some() {
+            // Read an outdated first page again, because it determines where the pages end. Do so
+            // only once, so that a caller who always comes late still gets its pages.
+            if !page.is_outdated || self.left.is_some() || self.is_read_again {
                 break page.value;
             }
+            self.is_read_again = true;
         };
         self.left = Some(self.window.rest(left, events.len() as u64));
         Ok((!events.is_empty()).then_some(events))
@@ -146,13 +152,16 @@ async fn read_page(
     window: Window,
     left: Option<Range<u64>>,
 ) -> Result<(Vec<Event>, Range<u64>), StoreError> {
-    let (stream, left) = (&stream, &left);
+    let (locator, stream, left) = (&store.shared.locator, &stream, &left);
     let read = |leader: Replica| async move {
-        let left = match left {
-            Some(left) => left.clone(),
-            None => window.versions(leader.length(stream).await?),
+        let page = async {
+            let left = match left {
+                Some(left) => left.clone(),
+                None => window.versions(leader.length(stream).await?),
+            };
+            Ok((leader.events(stream, &window.page(&left)).await?, left))
         };
-        Ok((leader.events(stream, &window.page(&left)).await?, left))
+        locator.unless_replaced(&leader, page).await
     };
     // Only the first page needs a freshly confirmed leader. That leader gave the stream's length,
     // so the events of later pages are committed. A node that has lost the leadership since then

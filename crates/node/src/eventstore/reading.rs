@@ -14,8 +14,12 @@ use super::store::Store;
 
 /// A result that has waited this long for a later call may no longer describe the store.
 const OUTDATED_AFTER: Duration = Duration::from_millis(100);
+/// The same limit for a result that follows a late one. It is longer, so that a caller who always
+/// comes late still learns the state of the store.
+const OUTDATED_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
-/// Starts a request with its retries. It must not write, because it outlives a cancelled call.
+/// Builds the future of a request with its retries. The request must not write, because it outlives
+/// a cancelled call.
 type Request<'a, T> = &'a (dyn Fn(Store) -> BoxFuture<'static, Result<T, StoreError>> + Sync);
 
 /// At most one running request. Dropping it ends that request.
@@ -23,7 +27,8 @@ type Request<'a, T> = &'a (dyn Fn(Store) -> BoxFuture<'static, Result<T, StoreEr
 pub(super) struct Reading<T> {
     /// The task returns its result, and the time at which it finished.
     task: JoinSet<(Result<T, StoreError>, Instant)>,
-    /// Whether the pending request repeats one whose failure no call has reported.
+    /// Whether the pending request is a retry. The request before it failed, and no call has
+    /// returned that error.
     is_repeated: bool,
     /// Whether the last result had waited for `OUTDATED_AFTER`.
     was_late: bool,
@@ -34,9 +39,7 @@ pub(super) struct Finished<T> {
     pub(super) value: T,
     /// When the request finished.
     pub(super) at: Instant,
-    /// Whether the store may have changed while the result waited for this call. It is set only for
-    /// the first of several late results in a row, so that a caller who always comes late still
-    /// learns the state of the store.
+    /// Whether the store may have changed while the result waited for this call.
     pub(super) is_outdated: bool,
 }
 
@@ -54,7 +57,7 @@ impl<T: Send + 'static> Reading<T> {
         !self.task.is_empty()
     }
 
-    /// Returns whether the pending request repeats one whose failure no call has reported.
+    /// Returns whether the pending request is the retry after an error that no call has returned.
     pub(super) fn is_repeated(&self) -> bool {
         self.is_repeated
     }
@@ -62,19 +65,21 @@ impl<T: Send + 'static> Reading<T> {
     /// Waits for the request that a cancelled call has left, or else starts `request`.
     ///
     /// # Errors
-    /// Reports an error that can pass only after this call has itself waited for the time limit of
+    /// Returns a temporary error only after this call has itself waited for the time limit of
     /// `store`. No request is left after an error.
     pub(super) async fn finish(
         &mut self,
         store: &Store,
         request: Request<'_, T>,
     ) -> Result<Finished<T>, StoreError> {
-        // Add a pause to the limit, so that a request which starts now can report its own error.
+        // Add a margin to the limit, so that a request which starts now can report its own error.
         let deadline = Instant::now() + store.timeout + PAUSE;
         let is_continued = self.is_pending();
-        let error = match self.join(store, request).await {
-            Err(error) if is_continued && !error.is_permanent() => error,
-            result => return result,
+        let error = match timeout_at(deadline, self.join(store, request)).await {
+            Ok(Err(error)) if is_continued && !error.is_permanent() => error,
+            Ok(result) => return result,
+            // The task misses its own time limit if nothing drives the node's tokio runtime.
+            Err(_) => StoreError::Timeout(store.timeout),
         };
         self.is_repeated = true;
         let repeated = timeout_at(deadline, self.join(store, request)).await;
@@ -101,12 +106,16 @@ impl<T: Send + 'static> Reading<T> {
             _ => (Err(StoreError::NotConnected), Instant::now()),
         };
         self.is_repeated = false;
-        let is_late = result.is_ok() && at.elapsed() >= OUTDATED_AFTER;
-        let was_late = std::mem::replace(&mut self.was_late, is_late);
+        let age = at.elapsed();
+        let limit = match self.was_late {
+            true => OUTDATED_AGAIN_AFTER,
+            false => OUTDATED_AFTER,
+        };
+        self.was_late = result.is_ok() && age >= OUTDATED_AFTER;
         Ok(Finished {
             value: result?,
             at,
-            is_outdated: is_late && !was_late,
+            is_outdated: age >= limit,
         })
     }
 }

@@ -45,6 +45,7 @@ impl Store {
             appended: self.shared.appended.subscribe(),
             is_due: true,
             has_scanned: false,
+            last_taken: Duration::MAX,
             rest_until: Instant::now(),
         }
     }
@@ -112,8 +113,11 @@ pub struct Subscription {
     appended: watch::Receiver<()>,
     /// Whether there is a reason to scan the streams.
     is_due: bool,
-    /// Whether a scan has succeeded since the start, the last error or an outdated result.
+    /// Whether a scan has succeeded since the start, the last error, and the last outdated result
+    /// that showed a change.
     has_scanned: bool,
+    /// How long the last listing took.
+    last_taken: Duration,
     rest_until: Instant,
 }
 
@@ -188,8 +192,8 @@ impl Subscription {
     /// Reads a page of the first stream that is behind, and then lets the other streams have their turn.
     async fn read(&mut self, stream: String, length: u64) -> Result<(), StoreError> {
         if self.reading.is_repeated() {
-            // Give the read up and scan again, as after an error that was reported. The stream may
-            // have lost the events that we ask for, and the read would then fail forever.
+            // An earlier read has failed, so drop its retry and scan again. The stream may have
+            // lost the events that we ask for, and each retry would then fail, too.
             (self.reading, self.is_due, self.has_scanned) = (Reading::new(), true, false);
             self.behind.pop_front();
             return Ok(());
@@ -252,7 +256,8 @@ impl Subscription {
 
     /// Waits for a reason, and then compares the length of each stream with the position.
     async fn scan(&mut self) -> Result<(), StoreError> {
-        if !self.listing.is_pending() {
+        let is_continued = self.listing.is_pending();
+        if !is_continued {
             self.wait_until_due().await;
             self.appended.mark_unchanged();
             // Listen for the store's notification before the scan, so that an event which the scan
@@ -261,13 +266,16 @@ impl Subscription {
         }
         let request = |store| list(store, self.selection.stream.clone()).boxed();
         let listing = self.listing.finish(&self.store, &request).await?;
-        let (mut lengths, taken) = listing.value;
+        let (mut lengths, mut taken) = listing.value;
+        let last_taken = std::mem::replace(&mut self.last_taken, taken);
+        if is_continued {
+            // Count at most the time of the listing before. A caller that cancelled this one may
+            // have blocked the runtime afterwards, and that time was not the leader's.
+            taken = taken.min(last_taken);
+        }
         // Pause for twenty times as long as the scan took, because the leader writes nothing while
         // it lists streams. Scans then use about a twentieth of its time.
         self.rest_until = listing.at + (taken * 20).clamp(REST.0, REST.1);
-        // Use an outdated listing only to find new events. The next scan decides whether we have
-        // caught up, and whether a stream has shrunk.
-        (self.is_due, self.has_scanned) = (listing.is_outdated, !listing.is_outdated);
         let stream = self.selection.stream.as_deref();
         for seen in self.position.streams() {
             if stream.is_none_or(|stream| stream == seen) && !lengths.contains_key(seen) {
@@ -275,10 +283,17 @@ impl Subscription {
             }
         }
         lengths.retain(|stream, length| {
-            let position = self.position.next(stream);
-            let is_suspect = *length < position || self.shrunk.contains(stream);
-            *length > position || is_suspect && !listing.is_outdated
+            *length != self.position.next(stream) || self.shrunk.contains(stream)
         });
+        self.is_due = listing.is_outdated;
+        if listing.is_outdated {
+            // Use an outdated listing only to find new events. If it shows any change, the next
+            // scan decides whether we have caught up, and whether a stream has shrunk.
+            self.has_scanned &= lengths.is_empty();
+            lengths.retain(|stream, length| *length > self.position.next(stream));
+        } else {
+            self.has_scanned = true;
+        }
         self.behind = lengths.into_iter().collect();
         Ok(())
     }
@@ -303,10 +318,11 @@ async fn list(
     store: Store,
     stream: Option<String>,
 ) -> Result<(BTreeMap<String, u64>, Duration), StoreError> {
-    let stream = stream.as_deref();
+    let (locator, stream) = (&store.shared.locator, stream.as_deref());
     let listing = store.on_leader(|leader| async move {
         let begin = Instant::now();
-        Ok((leader.lengths(stream).await?, begin.elapsed()))
+        let lengths = locator.unless_replaced(&leader, leader.lengths(stream));
+        Ok((lengths.await?, begin.elapsed()))
     });
     listing.await
 }
@@ -320,8 +336,10 @@ async fn read_page(
 ) -> Result<(Vec<Option<String>>, Vec<Event>), StoreError> {
     let last = last.map(|version| (stream.as_str(), version));
     let (stream, versions, last) = (&stream, &versions, last.as_slice());
+    let locator = &store.shared.locator;
     let page = store.on_leader(|leader| async move {
-        tokio::try_join!(leader.ids(last), leader.events(stream, versions))
+        let page = async { tokio::try_join!(leader.ids(last), leader.events(stream, versions)) };
+        locator.unless_replaced(&leader, page).await
     });
     page.await
 }
