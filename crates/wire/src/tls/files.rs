@@ -10,6 +10,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use zeroize::Zeroizing;
 
 use super::dist_options::OptionFault;
+use super::error::CertificateFault;
 use super::pem::{self, PemFault};
 use crate::via::Via;
 
@@ -74,6 +75,16 @@ pub enum TlsFileError {
         path: PathBuf,
         /// The error from rustls.
         error: rustls::Error,
+    },
+    /// A new certificate has expired, or is not valid yet. Only a node's own check of its files
+    /// refuses that.
+    #[doc(hidden)]
+    #[error("{}: {fault}", path.display())]
+    NotValidNow {
+        /// The file with the certificate.
+        path: PathBuf,
+        /// Which of its dates is violated.
+        fault: CertificateFault,
     },
 }
 

@@ -64,7 +64,11 @@ impl Tls {
         let Some(files) = before.files.read_changes()? else {
             return Ok(false);
         };
-        let loaded = roles::load(before.options, files)?;
+        let loaded = roles::load(before.options.clone(), files)?;
+        // Keep a valid certificate if the new one is not valid now, because peers would refuse it.
+        if before.check_dates().is_ok() {
+            loaded.check_dates()?;
+        }
         let mut current = self.0.write().unpoisoned();
         // Discard the result if `reload` or `replace_by` ran while we read, so as not to undo it.
         let is_current = Arc::ptr_eq(&current.files, &before.files);

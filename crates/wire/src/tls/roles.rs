@@ -1,6 +1,7 @@
 //! Makes the settings of rustls for both roles of a node.
 
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use rustls::client::Resumption;
 use rustls::client::danger::ServerCertVerifier;
@@ -15,6 +16,8 @@ use rustls::{ClientConfig, ServerConfig, SupportedCipherSuite, SupportedProtocol
 use super::algorithms;
 use super::certificate::{outline, with_issuers};
 use super::dist_options::OptionFault;
+use super::error::CertificateFault;
+use super::examine::client_fault;
 use super::files::{Files, TlsFileError};
 use super::options::{RoleOptions, ServerName, TlsOptions, TlsVersion, Verify};
 use super::pem::PemFault;
@@ -34,6 +37,25 @@ pub(super) struct Loaded {
     pub(super) files: Arc<Files>,
     /// What a user should know.
     pub(super) warnings: Vec<String>,
+}
+
+impl Loaded {
+    /// Fails if our certificate for one of the roles has expired, or is not valid yet.
+    pub(super) fn check_dates(&self) -> Result<(), TlsFileError> {
+        let server = self.server.is_some().then_some(&self.options.server);
+        for role in server.into_iter().chain([&self.options.client]) {
+            let identity = identity(role, &mut Files::clone(&self.files), &mut Vec::new())?;
+            let own = identity.as_ref().and_then(|identity| identity.cert.first());
+            let fault = own.and_then(|own| client_fault(own, SystemTime::now()));
+            if let Some(fault @ (CertificateFault::Expired(_) | CertificateFault::NotYetValid(_))) =
+                fault
+            {
+                let path = role.certfile.clone().unwrap_or_default();
+                return Err(TlsFileError::NotValidNow { path, fault });
+            }
+        }
+        Ok(())
+    }
 }
 
 /// Loads `options`. It reads only the files that are not in `files` yet.

@@ -312,8 +312,8 @@ fn changed_files_are_loaded_as_soon_as_they_form_a_pair() {
             let source = |file: usize, host: usize| {
                 [&pairs[host].certfile, &pairs[host].keyfile][file]
             };
-            for file in 0..2 {
-                std::os::unix::fs::symlink(source(file, 0), &paths[file]).unwrap();
+            for (file, path) in paths.iter().enumerate() {
+                std::os::unix::fs::symlink(source(file, 0), path).unwrap();
             }
             let options = TlsOptions::new().certfile(&paths[0]).keyfile(&paths[1]);
             let tls = options.cacertfile(ca.cacertfile()).load().unwrap();
@@ -341,6 +341,37 @@ fn changed_files_are_loaded_as_soon_as_they_form_a_pair() {
                 assert_eq!(agree(&tls, &tls, hosts[loaded]), Ok(()));
             }
         });
+    });
+}
+
+#[test]
+fn an_expired_certificate_replaces_only_an_expired_one() {
+    with_authority(|ca| {
+        let expires = format!("{BY_CA} {}", Certificates::EXPIRED);
+        let expired = issue(ca, "app_expired", "P-256", SAN, &expires);
+        let expire = |own: &Certificate| {
+            std::fs::copy(&expired.certfile, &own.certfile).unwrap();
+            std::fs::copy(&expired.keyfile, &own.keyfile).unwrap();
+        };
+        for role in ["client", "server"] {
+            let [client, server] =
+                ["app_client", "app_server"].map(|name| issue(ca, name, "P-256", SAN, BY_CA));
+            let mut options = options(&client, ca.cacertfile());
+            options.server.certfile = Some(server.certfile.clone());
+            options.server.keyfile = Some(server.keyfile.clone());
+            let tls = options.load().unwrap();
+            expire(if role == "client" { &client } else { &server });
+            let error = tls.reload_if_changed().unwrap_err().to_string();
+            assert!(
+                error.contains(&format!("app_{role}.pem: it expired")),
+                "{error}"
+            );
+            assert_eq!(agree(&tls, &tls, "app"), Ok(()));
+
+            tls.reload().unwrap();
+            expire(if role == "client" { &server } else { &client });
+            assert!(tls.reload_if_changed().unwrap());
+        }
     });
 }
 
