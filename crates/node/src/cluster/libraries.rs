@@ -18,8 +18,10 @@ use crate::term::Atom;
 
 /// How long after its nodeup a peer is asked again. libcluster may connect a node before its applications have started.
 const AGAIN: Duration = Duration::from_secs(5);
-/// How often, and after which pause, a peer with ecron is asked for its names again.
-const ECRON_RETRIES: (usize, Duration) = (5, Duration::from_millis(200));
+/// How many more times a peer with ecron is asked for its registered names.
+const ECRON_RETRIES: usize = 5;
+/// The pause before each of these retries.
+const ECRON_PAUSE: Duration = Duration::from_millis(200);
 /// How many peers are asked at the same time. A question takes some KiB until it is answered.
 pub(super) const AT_ONCE: usize = 32;
 /// How many surveys are kept. When there are more, all are forgotten, and nothing is known of these peers.
@@ -241,14 +243,15 @@ pub(super) async fn ask(
     let applications: Vec<&str> = applications.iter().map(|it| it.0.as_str()).collect();
     let restricts_guests = restrict_guests(&applications);
     // Ask again if ecron's monitor is missing. Our own nodeup crashes it, so it may be restarting.
-    // Do not wait for that on a peer that limits guests, because its answer is urgent.
+    // Do not wait for that on a peer that restricts guests, because beside ExESDB this node may
+    // have to give way to another guest at once.
     if applications.contains(&Library::Ecron.application()) && !restricts_guests {
         let is_monitor = |name: &Atom| Library::Ecron.is_used_by(name.as_str(), &[]);
-        for _ in 0..ECRON_RETRIES.0 {
+        for _ in 0..ECRON_RETRIES {
             if registered.iter().any(is_monitor) {
                 break;
             }
-            tokio::time::sleep(ECRON_RETRIES.1).await;
+            tokio::time::sleep(ECRON_PAUSE).await;
             let again = list(runtime, peer, ("erlang", "registered")).await;
             registered = again.unwrap_or(registered);
         }

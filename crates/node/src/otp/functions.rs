@@ -308,7 +308,8 @@ impl Functions {
                 return exported.run(process, key, arguments).await;
             }
         }
-        // Try Elixir's functions last, so that an export of a starting program takes precedence.
+        // Answer Elixir's `whereis` only now that the program is ready, so that its own export of
+        // that function takes precedence.
         match answer.or_else(|| erlang::call_elixir(runtime, module.as_str(), name, &arguments)) {
             Some(Ok(value)) => Outcome::Value(value),
             failed => Outcome::Error {
