@@ -28,7 +28,10 @@ fn cancelled_futures() {
 #[test]
 #[ignore = "system"]
 fn cancelled_futures_beside_a_silent_leader() {
-    on_ground(&[a_silent_leader_is_given_up_under_a_short_limit]);
+    on_ground(&[
+        a_slow_read_leaves_the_health_unchanged,
+        a_silent_leader_is_given_up_under_a_short_limit,
+    ]);
 }
 
 #[test]
@@ -166,6 +169,29 @@ fn the_time_limit_holds_while_the_runtime_of_the_node_is_idle(ground: &mut OpenS
     let limit = Duration::from_millis(100);
     let mut pages = store.with_timeout(limit).read("idle");
     assert_eq!(ground.run(pages.next()), Err(StoreError::Timeout(limit)));
+}
+
+fn a_slow_read_leaves_the_health_unchanged(ground: &mut OpenStore) {
+    ground.append("slow", NoStream, "a b").unwrap();
+    let keeps_the_leader = || {
+        let mut pages = ground.store.read("slow").page_size(1);
+        ground.run(pages.next()).unwrap();
+        // Freeze all members, so that no answer arrives, as behind a large page on a slow link.
+        ground.cluster.members.iter().for_each(BeamNode::freeze);
+        assert_eq!(poll_once(ground, pages.next()), None);
+        sleep(Duration::from_secs(7));
+        let leader = ground.store.last_health().leader;
+        ground.cluster.members.iter().for_each(BeamNode::thaw);
+        assert_eq!(ground.run(pages.next()).unwrap().unwrap()[0].id, "b");
+        leader.is_some()
+    };
+    // Allow further attempts. If the second page starts over 100 ms after the first, it begins with
+    // a confirmation, whose failure rightly changes the health.
+    assert!(
+        std::iter::repeat_with(keeps_the_leader)
+            .take(5)
+            .any(|is_kept| is_kept)
+    );
 }
 
 fn a_silent_leader_is_given_up_under_a_short_limit(ground: &mut OpenStore) {

@@ -37,6 +37,9 @@ const RECENT: Duration = Duration::from_millis(100);
 /// several members already. A frozen application node must not hold up each command.
 const BRIEFLY: Duration = Duration::from_millis(500);
 
+/// While a read has no answer, the other members are asked for their leader after each such pause.
+const RECHECK: Duration = Duration::from_secs(1);
+
 /// Where a store was seen.
 #[derive(Debug, Default)]
 pub(super) struct Sighting {
@@ -319,8 +322,8 @@ impl Locator {
         members.map(|_| replica)
     }
 
-    /// Waits for `read`, which was sent to `leader`, but fails as soon as another leader is
-    /// confirmed. A leader that goes silent would otherwise hold the read until its time limit.
+    /// Waits for `read`, which was sent to `leader`, but fails if a search finds another leader
+    /// meanwhile. A leader that goes silent would otherwise hold the read until its time limit.
     pub(super) async fn unless_replaced<T>(
         self: &Arc<Self>,
         leader: &Replica,
@@ -328,9 +331,8 @@ impl Locator {
     ) -> Result<T, StoreError> {
         let replaced = async {
             loop {
-                sleep(AT_ONCE).await;
-                let current = Box::pin(self.leader(leader.limit)).await;
-                if current.is_ok_and(|current| current.node != leader.node) {
+                sleep(RECHECK).await;
+                if Box::pin(self.is_replaced(&leader.node)).await {
                     return;
                 }
             }
@@ -340,6 +342,25 @@ impl Locator {
             result = read => result,
             () = replaced => Err(StoreError::NoLeader),
         }
+    }
+
+    /// Returns whether the store has elected another leader than `node`.
+    async fn is_replaced(self: &Arc<Self>, node: &NodeName) -> bool {
+        let mut others = self.state.lock().unpoisoned().known.members.clone();
+        others.remove(node);
+        let answers = self.ask(&others).await;
+        let mut leaders = answers
+            .values()
+            .filter_map(|answer| answer.replicas.get(self.store.as_str())?.leader.as_ref());
+        // Search only if a member names another leader. On a slow link, the answers wait behind the
+        // read, so a search would record a healthy store as one without a leader.
+        if leaders.all(|leader| leader == node) {
+            return false;
+        }
+        let is_old = |known: &mut Leader| known.node == *node;
+        self.state.lock().unpoisoned().leader.take_if(is_old);
+        let found = self.known_or_found_leader().await;
+        found.is_ok_and(|found| found.node != *node)
     }
 
     /// Returns the leader if it was confirmed a moment ago. What it reads may be out of date.

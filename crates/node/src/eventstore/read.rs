@@ -58,7 +58,7 @@ pub struct Pages {
     left: Option<Range<u64>>,
     /// Whether the first page was requested again because it was outdated.
     is_read_again: bool,
-    /// Reads the next page. Its result also has the versions to read, including that page's.
+    /// Reads the next page. It also returns the versions from that page to the end.
     reading: Reading<(Vec<Event>, Range<u64>)>,
 }
 

@@ -14,8 +14,8 @@ use super::store::Store;
 
 /// A result that has waited this long for a later call may no longer describe the store.
 const OUTDATED_AFTER: Duration = Duration::from_millis(100);
-/// The same limit for a result that follows a late one. It is longer, so that a caller who always
-/// comes late still learns the state of the store.
+/// How long a result may wait if the previous one was late, too. This longer limit lets a caller
+/// who always comes late learn the state of the store.
 const OUTDATED_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 /// Builds the future of a request with its retries. The request must not write, because it outlives
@@ -78,7 +78,8 @@ impl<T: Send + 'static> Reading<T> {
         let error = match timeout_at(deadline, self.join(store, request)).await {
             Ok(Err(error)) if is_continued && !error.is_permanent() => error,
             Ok(result) => return result,
-            // The task misses its own time limit if nothing drives the node's tokio runtime.
+            // Report the timeout here, because the task cannot do so while it does not run. That
+            // happens if the node's tokio runtime has one thread, and is outside of `block_on`.
             Err(_) => StoreError::Timeout(store.timeout),
         };
         self.is_repeated = true;

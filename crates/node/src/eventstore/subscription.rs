@@ -113,8 +113,8 @@ pub struct Subscription {
     appended: watch::Receiver<()>,
     /// Whether there is a reason to scan the streams.
     is_due: bool,
-    /// Whether a scan has succeeded since the start, the last error, and the last outdated result
-    /// that showed a change.
+    /// Whether a scan has succeeded. An error resets it, and so does an outdated result that shows
+    /// a change.
     has_scanned: bool,
     /// How long the last listing took.
     last_taken: Duration,
@@ -269,7 +269,7 @@ impl Subscription {
         let (mut lengths, mut taken) = listing.value;
         let last_taken = std::mem::replace(&mut self.last_taken, taken);
         if is_continued {
-            // Count at most the time of the listing before. A caller that cancelled this one may
+            // Count at most the time of the previous listing. A caller that cancelled this one may
             // have blocked the runtime afterwards, and that time was not the leader's.
             taken = taken.min(last_taken);
         }

@@ -16,7 +16,7 @@ pub struct LoginPace {
 
 impl LoginPace {
     /// The pause between two logins. `ufw limit ssh` refuses the sixth connection in 30 s, and
-    /// with this pause, an outage causes at most four.
+    /// with this pause, an outage causes at most four in that time.
     pub const PAUSE: Duration = Duration::from_secs(10);
 
     /// Returns the pace for `command`. Only a command that contains `ssh` gets pauses.
