@@ -243,8 +243,8 @@ pub(super) async fn ask(
     let applications: Vec<&str> = applications.iter().map(|it| it.0.as_str()).collect();
     let restricts_guests = restrict_guests(&applications);
     // Ask again if ecron's monitor is missing. Our own nodeup crashes it, so it may be restarting.
-    // Do not wait for that on a peer that restricts guests, because beside ExESDB this node may
-    // have to give way to another guest at once.
+    // Do not wait for that on a peer that restricts guests. The check for a second visible guest
+    // beside ExESDB begins only when this function has returned.
     if applications.contains(&Library::Ecron.application()) && !restricts_guests {
         let is_monitor = |name: &Atom| Library::Ecron.is_used_by(name.as_str(), &[]);
         for _ in 0..ECRON_RETRIES {

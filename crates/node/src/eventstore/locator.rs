@@ -344,7 +344,8 @@ impl Locator {
         }
     }
 
-    /// Returns whether the store has elected another leader than `node`.
+    /// Returns whether the store has elected another leader than `node`. If a member says so, this
+    /// forgets `node` as the leader, and lets a search decide.
     async fn is_replaced(self: &Arc<Self>, node: &NodeName) -> bool {
         let mut others = self.state.lock().unpoisoned().known.members.clone();
         others.remove(node);

@@ -58,7 +58,7 @@ pub struct Pages {
     left: Option<Range<u64>>,
     /// Whether the first page was requested again because it was outdated.
     is_read_again: bool,
-    /// Reads the next page. It also returns the versions from that page to the end.
+    /// The read of the next page. Its result is that page, and what `left` was before it.
     reading: Reading<(Vec<Event>, Range<u64>)>,
 }
 

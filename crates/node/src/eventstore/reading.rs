@@ -14,8 +14,8 @@ use super::store::Store;
 
 /// A result that has waited this long for a later call may no longer describe the store.
 const OUTDATED_AFTER: Duration = Duration::from_millis(100);
-/// How long a result may wait if the previous one was late, too. This longer limit lets a caller
-/// who always comes late learn the state of the store.
+/// How long a result may wait if the previous one has waited for `OUTDATED_AFTER`. Without this
+/// longer limit, a caller who pauses after each call would never learn the state of the store.
 const OUTDATED_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 /// Builds the future of a request with its retries. The request must not write, because it outlives

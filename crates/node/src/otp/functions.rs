@@ -308,8 +308,8 @@ impl Functions {
                 return exported.run(process, key, arguments).await;
             }
         }
-        // Answer Elixir's `whereis` only now that the program is ready, so that its own export of
-        // that function takes precedence.
+        // Answer Elixir's `whereis` only after that wait, because the program may export that
+        // function itself.
         match answer.or_else(|| erlang::call_elixir(runtime, module.as_str(), name, &arguments)) {
             Some(Ok(value)) => Outcome::Value(value),
             failed => Outcome::Error {

@@ -76,14 +76,14 @@ pub enum TlsFileError {
         /// The error from rustls.
         error: rustls::Error,
     },
-    /// A new certificate has expired, or is not valid yet. Only a node's own check of its files
-    /// refuses that.
+    /// A new certificate has expired, or is not valid yet. Only `Tls::reload_if_changed` returns
+    /// this error.
     #[doc(hidden)]
     #[error("{}: {fault}", path.display())]
     NotValidNow {
         /// The file with the certificate.
         path: PathBuf,
-        /// Which of its dates is violated.
+        /// `Expired` or `NotYetValid`.
         fault: CertificateFault,
     },
 }
