@@ -28,10 +28,15 @@ fn cancelled_futures() {
 #[test]
 #[ignore = "system"]
 fn cancelled_futures_beside_a_silent_leader() {
-    on_ground(&[
-        a_slow_read_leaves_the_health_unchanged,
-        a_silent_leader_is_given_up_under_a_short_limit,
-    ]);
+    on_ground(&[a_silent_leader_is_given_up_under_a_short_limit]);
+}
+
+/// This test needs a store of its own. After all members were frozen for so long, the real ra does
+/// not replace a silent leader in time.
+#[test]
+#[ignore = "system"]
+fn cancelled_futures_beside_a_slow_read() {
+    on_ground(&[a_slow_read_leaves_the_health_unchanged]);
 }
 
 #[test]
