@@ -46,11 +46,6 @@ impl Link {
         self.runtime.is_stopped() || !self.runtime.can_seek()
     }
 
-    /// Returns whether this node has no peer, and will get none.
-    pub(super) fn is_lost(&self) -> bool {
-        self.is_final() && self.peers().is_empty()
-    }
-
     pub(super) fn set_relays(&self, relays: Vec<NodeName>) {
         *self.relays.lock().unpoisoned() = relays;
     }

@@ -266,7 +266,7 @@ where
     let attempts = async {
         loop {
             match attempt().await {
-                Err(_) if link.is_lost() => {
+                Err(_) if link.is_final() && link.peers().is_empty() => {
                     return Err(StoreError::NotConnected);
                 }
                 Err(error) if error.is_permanent() => return Err(error),

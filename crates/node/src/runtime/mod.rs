@@ -146,7 +146,6 @@ enum Access {
 struct Core {
     settings: RuntimeSettings,
     /// The tokio runtime in which this node was started.
-    #[cfg(feature = "eventstore")]
     tokio: tokio::runtime::Handle,
     is_hidden: AtomicBool,
     why_hidden: Mutex<Option<String>>,
@@ -244,7 +243,6 @@ impl Runtime {
     ) -> (Runtime, UnboundedReceiver<PeerEvent>) {
         let (events, receiver) = unbounded_channel();
         let core = Arc::new(Core {
-            #[cfg(feature = "eventstore")]
             tokio: tokio::runtime::Handle::current(),
             is_hidden: AtomicBool::new(settings.hidden),
             why_hidden: Mutex::default(),
@@ -287,9 +285,8 @@ impl Runtime {
         (runtime, receiver)
     }
 
-    /// Returns the tokio runtime for tasks that outlive a call. The caller's own runtime may be
-    /// idle or gone after that call.
-    #[cfg(feature = "eventstore")]
+    /// Returns the tokio runtime in which this node was started. Tasks that outlive a call run
+    /// there, because the caller may have no runtime, or one that is idle or gone after that call.
     pub(crate) fn tokio(&self) -> &tokio::runtime::Handle {
         &self.0.tokio
     }

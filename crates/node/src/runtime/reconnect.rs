@@ -34,8 +34,6 @@ pub(crate) type FindRoute =
 pub(super) struct Reconnector {
     visited: Arc<Visited>,
     find_route: FindRoute,
-    /// The tokio runtime that runs an attempt if the caller is on a thread outside tokio.
-    tokio: Handle,
     /// The time and the error of the last attempt, if it failed. The lock is held during an
     /// attempt, so that only one runs at a time.
     failure: Arc<tokio::sync::Mutex<Option<(Instant, ConnectError)>>>,
@@ -57,7 +55,6 @@ impl Runtime {
             Arc::new(Reconnector {
                 visited,
                 find_route,
-                tokio: Handle::current(),
                 failure: Arc::default(),
                 pace: Mutex::new(pace),
             })
@@ -82,7 +79,7 @@ impl Runtime {
             let attempt = async move { tokio::time::timeout(limit, attempt).await.ok() };
             let attempt = match Handle::try_current() {
                 Ok(_) => attempt.await,
-                Err(_) => task::run_on(&reconnector.tokio, attempt).await.flatten(),
+                Err(_) => task::run_on(self.tokio(), attempt).await.flatten(),
             };
             attempt.unwrap_or(Err(ConnectError::Timeout(limit)))?;
             limit = limit.saturating_sub(begin.elapsed());
