@@ -21,7 +21,8 @@ pub(crate) const DOCTOR: usize = 5;
 pub(crate) const SPARE: usize = 6;
 const EPMD_PORT: u16 = 4369;
 const ADDRESS: &str = "172.20.255.255";
-/// In the time that the doctor listens unless told otherwise, 4 nodes of 1,000 have nothing to say.
+/// Makes the doctor listen until each node has sent a heartbeat. The default time misses 0.4% of
+/// the nodes, and up to 6% of those that have just started.
 pub(crate) const PATIENTLY: &[&str] = &["--listen", "6"];
 pub(crate) const LIMIT: Duration = Duration::from_secs(60);
 

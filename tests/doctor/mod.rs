@@ -7,7 +7,7 @@ pub(crate) mod catalogue;
 mod causes;
 mod changes;
 mod first_remedies;
-mod ground;
+pub(crate) mod ground;
 mod healthy;
 mod members;
 mod mnesia;

@@ -6,6 +6,7 @@ use super::case::{Fault, Strategy};
 use super::cluster::{Cluster, MEMBERS, STARTED};
 use crate::discovery::ground::LIMIT;
 use crate::doctor::catalogue::codes;
+use crate::doctor::ground::PATIENTLY;
 use crate::harness::Report;
 
 /// Leaves a cluster whose members list each other.
@@ -15,7 +16,12 @@ pub(super) fn judge(cluster: &mut Cluster) -> Result<(), String> {
         if fault == Fault::MissingEdge {
             cluster.nodes[0].wait_until(count, &others, LIMIT);
         }
-        let mut report = doctor(cluster, &[]);
+        // With Gossip, the doctor listens for longer than the longest gap between two heartbeats,
+        // because only a heartbeat shows it a member that has no connection.
+        let mut report = match cluster.case.strategy {
+            Strategy::Gossip => doctor(cluster, PATIENTLY),
+            _ => doctor(cluster, &[]),
+        };
         // libcluster sends no heartbeat while it dials a closed port or looks up a host. The remedy
         // then says to name the nodes.
         let may_be_silent = fault == Fault::ClosedPort
@@ -86,7 +92,7 @@ fn names_missing_edge(cluster: &Cluster, report: &Report) -> Result<(), String> 
     ))
 }
 
-fn doctor(cluster: &Cluster, nodes: &[&str]) -> Report {
+fn doctor(cluster: &Cluster, arguments: &[&str]) -> Report {
     let mut command = cluster.network.command(0, &["doctor"]);
-    Report::of(command.args(nodes).envs(cluster.variables()))
+    Report::of(command.args(arguments).envs(cluster.variables()))
 }

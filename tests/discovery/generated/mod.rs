@@ -1,6 +1,6 @@
 //! BEAMs judge the doctor and a guest on generated clusters.
 //!
-//! The doctor runs without arguments on a member's host. It must say `healthy` exactly if the
+//! The doctor runs on a member's host, and is given no node. It must say `healthy` exactly if the
 //! members list each other, and otherwise name the fault first, with a remedy that cures it.
 //!
 //! Then the guest and a libcluster node join, and the same event happens to both. Each time, all
