@@ -25,7 +25,7 @@ const RETRY: Duration = Duration::from_millis(500);
 /// the EPMD, and less than the time after which a BEAM registers again.
 const TAKE_OVER_AFTER: Duration = Duration::from_secs(1);
 
-/// How many times [`EpmdKeeper::start`] tries when somebody takes the port or frees the name in between.
+/// How many times [`EpmdKeeper::start`] tries while another node is starting or stopping.
 const START_ATTEMPTS: u32 = 5;
 
 /// The pause between those, in which the end of the name's last owner reaches EPMD.
@@ -419,11 +419,20 @@ fn nobody_listens(error: &EpmdError) -> bool {
 
 /// Returns whether another node that is just starting or stopping may have caused the error.
 fn is_transient(error: &EpmdError) -> bool {
-    matches!(
-        error,
+    match error {
+        // Count a closed or reset connection, because a node that stops closes its embedded EPMD.
+        EpmdError::Register(RegisterError::Ask(error)) => matches!(
+            error,
+            AskError::Closed { .. }
+                | AskError::Unreachable {
+                    kind: ErrorKind::ConnectionReset,
+                    ..
+                }
+        ),
         EpmdError::Register(RegisterError::NameTaken { .. })
-            | EpmdError::Serve(ServeError::PortInUse { .. })
-    )
+        | EpmdError::Serve(ServeError::PortInUse { .. }) => true,
+        _ => false,
+    }
 }
 
 #[cfg(test)]

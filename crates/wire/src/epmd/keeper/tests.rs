@@ -1,3 +1,4 @@
+use rustix::event::{PollFd, PollFlags, poll};
 use tokio::time::timeout;
 
 use super::super::{lookup, names};
@@ -206,6 +207,24 @@ async fn a_name_whose_last_owner_is_about_to_end_is_no_obstacle() {
     sleep(START_PAUSE * 3 / 2).await;
     drop(last);
     started.await.unwrap().unwrap();
+}
+
+#[tokio::test]
+async fn an_epmd_that_exits_during_the_registration_is_replaced() {
+    for is_accepted in [false, true] {
+        let port = interop::tcp();
+        let listener = std::net::TcpListener::bind(at(port)).unwrap();
+        let exiting = std::thread::spawn(move || {
+            let mut fds = [PollFd::new(&listener, PollFlags::IN)];
+            poll(&mut fds, None).unwrap();
+            // The kernel resets a connection that was not accepted when the listener closes.
+            let stream = is_accepted.then(|| listener.accept().unwrap());
+            drop((listener, stream));
+        });
+        let keeper = start("a", EpmdMode::Auto, port).await;
+        assert_eq!(*keeper.state().borrow(), EpmdState::Serving(port));
+        exiting.join().unwrap();
+    }
 }
 
 /// Waits until EPMD knows exactly these names, in any order.
