@@ -204,3 +204,25 @@ fn shell(script: &str) -> Command {
     command.args(["-c", script]);
     command
 }
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_watchdog_kills_nothing_if_the_command_is_a_zombie() {
+        let mut command = shell("exit").spawn().unwrap();
+        let options = WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+        waitid(WaitId::Pid(Pid::from_child(&command)), options).unwrap();
+        let mut watchdog = shell(include_str!("watchdog.sh"))
+            .stdin(Stdio::piped())
+            .process_group(0)
+            .spawn()
+            .unwrap();
+        writeln!(watchdog.stdin.take().unwrap(), "{}", command.id()).unwrap();
+        // A watchdog that kills its process group dies of that signal itself.
+        let status = watchdog.wait().unwrap();
+        command.wait().unwrap();
+        assert_eq!(status.signal(), None);
+    }
+}
