@@ -21,8 +21,8 @@ pub(crate) const DOCTOR: usize = 5;
 pub(crate) const SPARE: usize = 6;
 const EPMD_PORT: u16 = 4369;
 const ADDRESS: &str = "172.20.255.255";
-/// Makes the doctor listen until each node has sent a heartbeat. The default time misses 0.4% of
-/// the nodes, and up to 6% of those that have just started.
+/// Makes the doctor listen for longer than the 5 s that can lie between two heartbeats. The default
+/// time misses 0.4% of the nodes, and up to 6% of those that have just started.
 pub(crate) const PATIENTLY: &[&str] = &["--listen", "6"];
 pub(crate) const LIMIT: Duration = Duration::from_secs(60);
 

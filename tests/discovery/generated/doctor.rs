@@ -17,7 +17,7 @@ pub(super) fn judge(cluster: &mut Cluster) -> Result<(), String> {
             cluster.nodes[0].wait_until(count, &others, LIMIT);
         }
         // With Gossip, the doctor listens for longer than the longest gap between two heartbeats,
-        // because only a heartbeat shows it a member that has no connection.
+        // because it finds an unconnected member only by its heartbeat.
         let mut report = match cluster.case.strategy {
             Strategy::Gossip => doctor(cluster, PATIENTLY),
             _ => doctor(cluster, &[]),

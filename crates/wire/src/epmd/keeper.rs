@@ -420,7 +420,8 @@ fn nobody_listens(error: &EpmdError) -> bool {
 /// Returns whether another node that is just starting or stopping may have caused the error.
 fn is_transient(error: &EpmdError) -> bool {
     match error {
-        // Count a closed or reset connection, because a node that stops closes its embedded EPMD.
+        // Treat a closed or reset connection as transient, because that is what we see if a node
+        // stops while we register with its embedded EPMD.
         EpmdError::Register(RegisterError::Ask(error)) => matches!(
             error,
             AskError::Closed { .. }

@@ -217,7 +217,7 @@ async fn an_epmd_that_exits_during_the_registration_is_replaced() {
         let exiting = std::thread::spawn(move || {
             let mut fds = [PollFd::new(&listener, PollFlags::IN)];
             poll(&mut fds, None).unwrap();
-            // The kernel resets a connection that was not accepted when the listener closes.
+            // Closing the listener resets a connection that is not accepted yet.
             let stream = is_accepted.then(|| listener.accept().unwrap());
             drop((listener, stream));
         });
