@@ -89,7 +89,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: beamlink
-          image: beamlink:0.1.11
+          image: beamlink:0.1.12
           imagePullPolicy: IfNotPresent
           args:
             - join
