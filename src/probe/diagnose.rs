@@ -19,6 +19,7 @@ use super::load::Load;
 use super::measurements::{Gauges, Measurements, Reading};
 use super::name::sleeps;
 use super::rank::{explain, lacked_scheduler, rank, subject, with_all};
+use super::sample::Sample;
 use super::stall::Stall;
 use super::{Gap, Probe, ProbeError};
 use crate::term::Term;
@@ -165,7 +166,7 @@ pub(super) fn diagnose(node: &str, seen: &Measurements) -> Inspection {
         } else {
             &mut observations
         };
-        list.push(finding(node, problem));
+        list.push(finding_on(node, &seen.after, problem));
     }
     let mut findings = rank(findings);
     let observations = rank(explain(&mut findings, observations));
@@ -204,7 +205,11 @@ fn stalled(node: &str, stall: &Stall) -> Inspection {
         "normal"
     };
     Inspection {
-        findings: vec![finding(node, work::schedulers(&load, pool, true))],
+        findings: vec![finding_on(
+            node,
+            &sample,
+            work::schedulers(&load, pool, true),
+        )],
         observations: Vec::new(),
         load,
     }
@@ -221,7 +226,16 @@ pub(super) fn finding(inspected: &str, problem: Problem) -> Finding {
         problem,
         consequences: Vec::new(),
         similar: Vec::new(),
+        has_exesdb: false,
     }
+}
+
+/// Like [`finding`], but also notes whether the finding's node has loaded ExESDB. `sample` tells
+/// that only for the `inspected` node.
+fn finding_on(inspected: &str, sample: &Sample, problem: Problem) -> Finding {
+    let mut finding = finding(inspected, problem);
+    finding.has_exesdb = sample.vitals.has_exesdb && finding.node == inspected;
+    finding
 }
 
 impl Measurements {

@@ -5,6 +5,11 @@ use crate::NodeName;
 use crate::otp::erpc::RpcError;
 use crate::term::{Atom, Term, from_term};
 
+/// The warning that follows each advice to restart a node which has loaded ExESDB.
+#[doc(hidden)]
+pub const EXESDB_RESTART: &str = "An ExESDB node deletes its replica when it stops, so export \
+    the store first, and follow section 6 of docs/EXESDB.md for a restart";
+
 /// The error returned by a [`Probe`](super::Probe) or a [`Trace`](super::Trace).
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -43,7 +48,8 @@ pub enum ProbeError {
     /// The probe's own atoms could fill the node's atom table, which would crash the node.
     #[error(
         "{node} has {count} of at most {limit} atoms, and crashes when they run out. The probe \
-         would add more, so it was not started: restart the node with a higher +t"
+         would add more, so it was not started: restart the node with a higher +t{}",
+        if *.has_exesdb { format!(". {EXESDB_RESTART}") } else { String::new() }
     )]
     #[non_exhaustive]
     AtomLimit {
@@ -53,6 +59,9 @@ pub enum ProbeError {
         count: u64,
         /// The most that it can have.
         limit: u64,
+        /// Whether it has loaded ExESDB.
+        #[doc(hidden)]
+        has_exesdb: bool,
     },
     /// The process runs on this other node, and only a probe on that node can answer.
     #[error("the process runs on {}: inspect that node instead", .0.as_str())]

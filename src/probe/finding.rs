@@ -37,6 +37,10 @@ pub struct Finding {
     /// The same problem in other processes or on other nodes.
     #[serde(default)]
     pub similar: Vec<Finding>,
+    /// Whether `node` was inspected, and has loaded ExESDB.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub has_exesdb: bool,
 }
 
 /// What is wrong, and which process is to blame.

@@ -263,7 +263,7 @@ mod tests {
         );
         let schedulers = format!("{{[{{1, {seconds}, {seconds}}}, {{2, 0, {seconds}}}], [], []}}");
         let text = format!(
-            "%{{vitals: %{{uptime: {seconds}000000, otp: \"27\", memory: nil,
+            "%{{vitals: %{{uptime: {seconds}000000, otp: \"27\", memory: nil, has_exesdb: false,
              counts: {{{{5, 10}}, {{1, 10}}, {{9, 10}}}}, run_queues: [3, 4, 1, 2]}},
              schedulers: {schedulers}, schedulers_after: {schedulers}, has_monitor: true, peers: [
              %{{node: :\"new@h\", controller: {seconds}, {socket}, buffered: nil, suspensions: 0}},

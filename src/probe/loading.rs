@@ -1,6 +1,6 @@
 //! What the probe needs to load its code: free atoms, and a code server that answers.
 //!
-//! A script may need both itself, so these checks call only built-in functions.
+//! A script may need both itself, so these checks call only functions that are always loaded.
 //!
 //! In this module, a *look* is one call of `process_info` for the probe's process or for a server
 //! that loads modules.
@@ -47,6 +47,23 @@ async fn call<T: DeserializeOwned>(
     error::read(&erpc::call(runtime, request.timeout(CALL_LIMIT)).await?)
 }
 
+/// Returns whether the node has loaded the application `ex_esdb`, or `false` if it does not tell.
+async fn has_exesdb(runtime: &Runtime, node: &NodeName) -> bool {
+    // Send the name as a string first. A request with the atom would add it to a table that may be
+    // full.
+    let name = vec![Term::charlist("ex_esdb")];
+    let Ok(name) = call::<Term>(runtime, node, "list_to_existing_atom", name).await else {
+        return false;
+    };
+    let request = Request::of(
+        node,
+        ("application", "get_key"),
+        vec![name, Term::atom("vsn")],
+    );
+    let version = erpc::call(runtime, request.timeout(CALL_LIMIT)).await;
+    version.is_ok_and(|version| version.as_tuple().is_some())
+}
+
 /// Fails if the atoms that the probe creates could fill the node's atom table.
 pub(super) async fn check_atoms(runtime: &Runtime, node: &NodeName) -> Result<(), ProbeError> {
     let ask = |item| call::<u64>(runtime, node, "system_info", vec![Term::atom(item)]);
@@ -56,6 +73,7 @@ pub(super) async fn check_atoms(runtime: &Runtime, node: &NodeName) -> Result<()
                 node: node.clone(),
                 count,
                 limit,
+                has_exesdb: has_exesdb(runtime, node).await,
             })
         }
         Err(error @ ProbeError::Rpc(RpcError::Timeout(_))) => Err(error),

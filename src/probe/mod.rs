@@ -86,7 +86,7 @@ use tokio::sync::watch::Sender;
 
 pub use account::{Account, Backlog, Errors, Gap, Kind, Queue, Usage};
 pub use activity::{Wait, WaitKind};
-pub use error::ProbeError;
+pub use error::{EXESDB_RESTART, ProbeError};
 #[cfg(feature = "cli")]
 #[doc(hidden)]
 pub use finding::ProblemKind;

@@ -148,6 +148,8 @@ pub(super) struct Vitals {
     /// In microseconds.
     pub(super) uptime: u64,
     pub(super) otp: String,
+    /// Whether the node has loaded the application `ex_esdb`.
+    pub(super) has_exesdb: bool,
     /// The number and the limit of processes, ports and atoms.
     pub(super) counts: [(u64, u64); 3],
     /// `None` if the node runs without its own allocators.

@@ -24,6 +24,7 @@ mod process;
 mod pubsub;
 mod remote;
 mod remsh;
+mod restarts;
 mod routes;
 mod search;
 mod sessions;

@@ -7,11 +7,20 @@ mod work;
 
 use std::collections::BTreeMap;
 
-use beamlink::probe::{Finding, Group, Problem, ProblemKind, ProcessRef};
+use beamlink::probe::{EXESDB_RESTART, Finding, Group, Problem, ProblemKind, ProcessRef};
 use beamlink_wire::shell::quoted;
 
 /// How many stack frames a finding shows.
 const FRAMES: usize = 4;
+
+/// Phrases which show that a remedy needs a restart. The last one begins a flag of the VM, such as
+/// `+P`.
+const OF_RESTART: [&str; 4] = [
+    "restart with",
+    "restart the node",
+    "restart of the node",
+    " +",
+];
 
 pub(super) struct Words {
     pub(super) title: &'static str,
@@ -65,7 +74,13 @@ pub(super) fn words(finding: &Finding, targets: &Targets) -> Words {
             .all(|it| super::titles(problem.into()).contains(&it.0))
     );
     let unknown = || ("Problem", vec![format!("{problem:?}")], "see --json".into());
-    let (title, seen, remedy) = found.unwrap_or_else(unknown);
+    let (title, seen, mut remedy) = found.unwrap_or_else(unknown);
+    // Also look at the similar findings on other nodes, because the text shows only this remedy for
+    // all of them.
+    let has_exesdb = finding.has_exesdb || finding.similar.iter().any(|other| other.has_exesdb);
+    if has_exesdb && OF_RESTART.iter().any(|phrase| remedy.contains(phrase)) {
+        remedy += &format!(". {EXESDB_RESTART}");
+    }
     Words {
         title,
         seen,

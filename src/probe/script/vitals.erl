@@ -28,6 +28,7 @@ ReadVitals = fun(OwnBytes) ->
     Pairs = [{process_count, process_limit}, {port_count, port_limit}, {atom_count, atom_limit}],
     #{uptime => erlang:convert_time_unit(Native, native, microsecond),
       otp => list_to_binary(erlang:system_info(otp_release)),
+      has_exesdb => application:get_key(ex_esdb, vsn) =/= undefined,
       memory => Try(fun() -> ReadMemory(OwnBytes) end),
       run_queues => erlang:statistics(run_queue_lengths_all),
       counts => list_to_tuple([{erlang:system_info(Count), erlang:system_info(Limit)}

@@ -1,5 +1,6 @@
 //! The words for busy schedulers, and for what fails.
 
+use beamlink::doctor::Code;
 use beamlink::probe::{NOTABLE_COLLECTION, Problem, Work};
 
 use super::{Here, Parts, with_example, with_stack};
@@ -193,8 +194,8 @@ impl Here<'_> {
         let apart = apart.join(", ");
         let seen = format!("the node is connected to {apart}, but Mnesia runs apart there");
         let remedy = format!(
-            "decide which side loses its changes, and restart Mnesia on that side. {} \
-                     shows the sides",
+            "connect the nodes, and {}. {} shows the sides",
+            Code::MnesiaSplit.remedy(),
             self.command("doctor", "")
         );
         Some(("Mnesia is partitioned", vec![seen], remedy))
