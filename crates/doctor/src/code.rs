@@ -3,7 +3,8 @@
 use std::fmt;
 
 use super::phrases::{
-    by_hand, final_node, nothing, otherwise, release_node, wait_command, where_n_is,
+    by_hand, final_node, fix_and_stop_writes, nothing, otherwise, release_node, wait_command,
+    where_n_is,
 };
 use super::severity::Severity;
 
@@ -796,10 +797,12 @@ codes! {
     MnesiaSplit = "mnesia-split", Whole, Fault {
         title: "Mnesia is split",
         means: "each side keeps its own changes, even after the nodes reconnect",
-        remedy: "decide which side loses its changes. Restart Mnesia on that side, one node at a \
-            time (RabbitMQ: `rabbitmqctl stop_app`, then `start_app`; ejabberd: restart the node)",
+        remedy: "decide which side keeps its changes. Stop Mnesia on all other nodes. Only then \
+            start it on all of them, without waiting for each (RabbitMQ: `rabbitmqctl stop_app` \
+            and `start_app`; ejabberd: stop and start the nodes). A table that only those nodes \
+            hold in memory is lost",
         more: "Connect the nodes first. The doctor compares Mnesia's `db_nodes` and \
-            `running_db_nodes`. Mnesia never merges tables: a restarted node copies those of the \
+            `running_db_nodes`. Mnesia never merges tables: a restarted node copies those of any \
             running side. RabbitMQ restarts a side by itself if `cluster_partition_handling` is \
             `pause_minority` or `autoheal`; the default is `ignore`.",
     }
@@ -834,10 +837,13 @@ codes! {
         title: "A store is split",
         means: "each side accepts its own writes. A node deletes its replica when it stops, and a \
             node that is alone on its side also does so when any visible node arrives",
-        remedy: "stop the applications that write, and start and stop no node. In a directory for \
-            this cluster alone, run the commands that the doctor prints in their order, until one \
-            fails. Then run the doctor again there, and follow it. Keep the files: until the \
-            import, they are the only copy of the deleted replicas",
+        remedy: concat!(
+            fix_and_stop_writes!(),
+            ", and start no node. In a directory for this cluster alone, run the commands that the \
+             doctor prints in their order, until one fails. Then run the doctor again there, and \
+             follow it. Keep the files: until the import, they are the only copy of the deleted \
+             replicas",
+        ),
         more: "Nodes that name each other as members are one side. The largest side with a leader \
             stays, and of equal ones a side with events. If the sides are not connected, repair \
             the network after the exports. If two sides have different events in one stream, the \

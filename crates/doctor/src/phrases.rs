@@ -70,6 +70,43 @@ pub(crate) const ERL_AFLAGS: &str = erl_aflags!();
 /// Advises another name for a node. `add_precautions` treats it like [`RELEASE_NODE`].
 pub(crate) const START_THAT_NODE_AS: &str = "start that node as";
 
+/// Advises another setting for all nodes. `add_precautions` treats it like [`RELEASE_NODE`].
+pub(crate) const GIVE_ALL_NODES: &str = "give all nodes";
+
+/// Advises other flags for all nodes. `add_precautions` treats it like [`RELEASE_NODE`].
+pub(crate) const START_ALL_NODES: &str = "start all nodes";
+
+/// Says when a setting takes effect. `add_precautions` treats it like [`RELEASE_NODE`].
+pub(crate) const NEXT_START: &str = "next start";
+
+/// Expands to the text of [`STOP_WRITES`].
+macro_rules! stop_writes {
+    () => {
+        "stop the writes, but no node or application that contains ExESDB"
+    };
+}
+pub(crate) use stop_writes;
+
+/// The step before an export. ExESDB is a library, so an application that writes often contains
+/// it, and then deletes its replica when it stops.
+pub(crate) const STOP_WRITES: &str = stop_writes!();
+
+/// Expands to the text of [`FIX_AND_STOP_WRITES`].
+macro_rules! fix_and_stop_writes {
+    () => {
+        concat!(
+            "fix the running nodes (docs/SAFETY.md), through one node of each side if they are \
+             not connected. Then ",
+            $crate::phrases::stop_writes!(),
+        )
+    };
+}
+pub(crate) use fix_and_stop_writes;
+
+/// The first steps of the rescue of a split store, for any cluster. `stores::findings` replaces
+/// them with those for the examined nodes.
+pub(crate) const FIX_AND_STOP_WRITES: &str = fix_and_stop_writes!();
+
 /// Expands to the text of [`BY_HAND`].
 macro_rules! by_hand {
     () => {

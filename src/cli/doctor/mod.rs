@@ -140,7 +140,7 @@ async fn watch(settings: &mut Examine, args: &DoctorArgs) -> Exit {
 }
 
 /// Appends `flags` to the commands that `finding` suggests: to each `beamlink` command in its
-/// evidence, and to each `beamlink events` or `beamlink validate` command in its remedy.
+/// evidence, and to each `events`, `rpc` or `validate` command in its remedy.
 fn add_flags(finding: &mut Finding, flags: &str) {
     let add = |text: &str, separator: &str, starts: &[&str]| {
         let part = |part: &str| match starts.iter().any(|start| part.starts_with(start)) {
@@ -152,7 +152,7 @@ fn add_flags(finding: &mut Finding, flags: &str) {
     finding.remedy = add(
         &finding.remedy,
         "`",
-        &["beamlink events ", "beamlink validate "],
+        &["beamlink events ", "beamlink rpc ", "beamlink validate "],
     );
     for (_, command) in &mut finding.evidence {
         if command.starts_with("beamlink ") {

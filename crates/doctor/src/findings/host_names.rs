@@ -8,7 +8,7 @@ use crate::cluster::unresolved::{container_command, hosts_command};
 use crate::code::Code;
 use crate::dist::HandshakeError;
 use crate::finding::{Finding, Subject};
-use crate::phrases::RELEASE_NODE;
+use crate::phrases::{RELEASE_NODE, START_ALL_NODES};
 use crate::survey::host;
 use crate::survey::{Examined, Obstacle, Probe, ProbeOutcome, Survey};
 
@@ -149,7 +149,7 @@ pub(super) fn unresolved_by(from: &NodeName, to: &NodeName, uses_ipv6: Option<bo
                 "the node uses only {own}, and the host has only an {other} address"
             ))
             .remedy(format!(
-                "start all nodes {change}, or give them names with {own} addresses{}",
+                "{START_ALL_NODES} {change}, or give them names with {own} addresses{}",
                 if_new_form(to, true)
             ));
     }

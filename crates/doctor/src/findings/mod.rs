@@ -307,6 +307,7 @@ mod tests {
                 "doubt.rs",
                 "precautions.rs",
                 "properties.rs",
+                "restarts.rs",
                 "variations.rs",
             ];
             if !others.iter().any(|name| path.ends_with(name)) {

@@ -15,7 +15,7 @@ use crate::dist::HandshakeError;
 use crate::epmd::{AskError, LookupError};
 use crate::finding::{Finding, Subject};
 use crate::node::ViaError;
-use crate::phrases::{RELEASE_NODE, START_THAT_NODE_AS, erl_aflags};
+use crate::phrases::{GIVE_ALL_NODES, RELEASE_NODE, START_THAT_NODE_AS, erl_aflags};
 use crate::survey::{Examined, Obstacle, ProbeOutcome, Refused, Stage, Survey};
 use crate::tls::TlsError;
 
@@ -243,7 +243,7 @@ pub(super) fn from_other_node(
     match code {
         Code::EpmdDown => {
             remedy = format!(
-                "give all nodes the same ERL_EPMD_PORT or -erl_epmd_port. If they have it, and \
+                "{GIVE_ALL_NODES} the same ERL_EPMD_PORT or -erl_epmd_port. If they have it, and \
                  EPMD listens on loopback only, {LISTEN_EVERYWHERE}. {OR_FIREWALL}"
             )
         }
@@ -268,7 +268,7 @@ pub(super) fn from_other_node(
 /// The EPMD that another node has asked does not know a node that runs. `has_listed` says that it
 /// has listed other nodes, which rules out that something else has answered in its place.
 pub(super) fn unregistered(subject: Subject, seen: String, has_listed: bool) -> Finding {
-    let mut remedy = "give all nodes the same ERL_EPMD_PORT, or the same -erl_epmd_port".to_owned();
+    let mut remedy = format!("{GIVE_ALL_NODES} the same ERL_EPMD_PORT, or the same -erl_epmd_port");
     if !has_listed {
         remedy += &format!(". {OR_FIREWALL}");
     }

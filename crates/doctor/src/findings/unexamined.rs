@@ -6,6 +6,7 @@ use super::majority::subject;
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::Finding;
+use crate::phrases::NEXT_START;
 use crate::survey::{Cause, Examined, Services, Topic};
 
 /// Returns one finding for each cause that has left a question unanswered, with all nodes that it
@@ -41,10 +42,10 @@ pub(super) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
                 "compare these values on the nodes themselves. To let the doctor do that, include \
                  the application crypto and the OpenSSL library in their next release",
             ),
-            Cause::NoAtoms => finding.remedy(
+            Cause::NoAtoms => finding.remedy(format!(
                 "compare these values on the nodes themselves. To let the doctor do that, give \
-                 them a higher limit of atoms (+t) for their next start",
-            ),
+                 them a higher limit of atoms (+t) for their {NEXT_START}"
+            )),
             Cause::NoCookie => finding.remedy(
                 "compare these values on the nodes themselves. To let the doctor do that, give the \
                  cluster a secret cookie, as docs/OPERATIONS.md describes",

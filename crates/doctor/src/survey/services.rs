@@ -99,6 +99,14 @@ impl Examined {
         self.wishes(services).any(|it| it.nodes().contains(node))
     }
 
+    /// Returns whether the node has started the application `ex_esdb`, or runs a store and has
+    /// loaded it. An application can include ExESDB without starting it as an application.
+    pub(crate) fn has_exesdb(&self, services: &BTreeMap<NodeName, Services>) -> bool {
+        let replicas = services.get(&self.node).map(|services| &services.replicas);
+        self.facts.iter().any(|facts| facts.runs("ex_esdb"))
+            || replicas.is_some_and(|replicas| replicas.has_exesdb && !replicas.stores.is_empty())
+    }
+
     pub(crate) fn gossips(&self) -> bool {
         self.facts
             .as_ref()

@@ -9,8 +9,9 @@ use crate::code::Code;
 use crate::finding::Finding;
 use crate::findings::majority::{answered, subject};
 use crate::is_of_guest;
+use crate::phrases::STOP_WRITES;
 use crate::severity::Severity;
-use crate::survey::{Examined, Services};
+use crate::survey::{Examined, Facts, Services};
 
 /// Returns one finding for all nodes with the defect. It is a fault if they list more guests than
 /// the defect allows.
@@ -45,11 +46,47 @@ pub(crate) fn finding(
     Some(finding.evidence("command", command))
 }
 
+/// Returns the advice to stop the writes. It begins with the commands that fix the running nodes,
+/// unless all are known to have the fix, because each writer that leaves crashes the monitor.
+pub(super) fn stop_writes(all: &[Examined], services: &BTreeMap<NodeName, Services>) -> String {
+    let is_fixed = |node: &Examined| {
+        let gateway = services.get(&node.node).map(|services| &services.gateway);
+        matches!(gateway, Some(Ok(Some(gateway))) if !gateway.has_defect)
+    };
+    let silent = Vec::from_iter(
+        all.iter()
+            .filter(|node| node.facts.is_none() && !node.is_guest()),
+    );
+    // Use only nodes that have answered as the target of a command. A silent node may have the
+    // defect too, so a node that lists it counts as one that needs the command.
+    let needs_command = |node: &&Examined| {
+        let is_exesdb =
+            node.facts.as_ref().is_some_and(Facts::runs_exesdb) || node.has_exesdb(services);
+        is_exesdb && (!is_fixed(node) || silent.iter().any(|other| node.lists(&other.node)))
+    };
+    // A command fixes its target and the nodes which that lists, so those need no command of their
+    // own.
+    let mut targets: Vec<&Examined> = Vec::new();
+    for node in all.iter().filter(needs_command) {
+        if !targets.iter().any(|target| target.lists(&node.node)) {
+            targets.push(node);
+        }
+    }
+    if targets.is_empty() {
+        return STOP_WRITES.to_owned();
+    }
+    let commands = targets
+        .iter()
+        .map(|target| format!("`{}`", fix_command(&target.node)));
+    let commands = Vec::from_iter(commands).join(" and ");
+    format!("fix the running nodes with {commands}. Then {STOP_WRITES}")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::cluster::exesdb::FIX;
-    use crate::survey::{Facts, Gateway, Reach};
+    use crate::survey::{Gateway, Reach};
 
     /// The BEAMs a, b and c list the `visible` ones of the guests x and y.
     fn found(affected: &str, visible: &str) -> Option<Finding> {

@@ -4,6 +4,7 @@ pub(super) mod cluster_monitor;
 mod commands;
 pub(super) mod precautions;
 mod rescue;
+mod restarts;
 pub(super) mod stores;
 pub(super) mod swarm;
 pub(super) mod version;

@@ -1,61 +1,25 @@
 //! Adds precautions to the remedies that may cost an ExESDB node its replica.
 //!
-//! No remedy restarts such a node, but some settings take effect only at its next start. A node
-//! deletes its replica when it stops, so restarts that overlap erase the store. A node that is
-//! alone in its store also deletes it when it meets another one. Almost any remedy can cause that,
-//! also for a node that the doctor has not seen. So each report that fails warns of it, and the
-//! state of the examined stores decides only which steps follow.
+//! A node deletes its replica when it stops, and `restarts.rs` warns of that. A node that is alone
+//! in its store also deletes it when it meets another one. Almost any remedy can cause that, also
+//! for a node that the doctor has not seen. So each report that fails warns of it, and the state of
+//! the examined stores decides only which steps follow.
 //!
 //! A *precaution* is the advice to save the events before following a remedy. A *lone* replica is
 //! that of a node which is the only member of its store.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use beamlink_wire::shell::quoted;
-
-use super::stores::withheld_stores;
-use super::{commands, version};
+use super::stores::{has_exports, withheld_stores};
+use super::version::{self, CANNOT_EXPORT};
+use super::{cluster_monitor, commands, restarts};
 use crate::NodeName;
 use crate::cluster::exesdb::{LocalReplica, Replicas};
 use crate::code::Code;
 use crate::finding::Finding;
-use crate::findings::majority::answered;
-use crate::phrases::{ERL_AFLAGS, NOTHING, OTHERWISE, RELEASE_NODE, START_THAT_NODE_AS};
+use crate::phrases::{NEXT_START, NOTHING, OTHERWISE};
 use crate::severity::Severity;
 use crate::survey::{Examined, Facts, Services};
-
-/// The findings whose remedy changes how a node is started.
-const AT_NEXT_START: &[Code] = &[
-    Code::NameForm,
-    Code::HostResolvesElsewhere,
-    Code::StrategyMalformed,
-    Code::StrategyNotRunning,
-    Code::StrategyWrongNames,
-    Code::StrategyNeverRetries,
-    Code::NodeAlone,
-    Code::GossipBlocked,
-    Code::SameNameTwice,
-    Code::TlsOnly,
-    Code::PlainOnly,
-    Code::CookieMismatch,
-    Code::GossipStrategyDiffers,
-    Code::PlainHeartbeats,
-    Code::SecretDiffers,
-    Code::AddressDiffers,
-    Code::PortDiffers,
-    Code::NotGossiping,
-    Code::TlsOptionsDiffer,
-    Code::TlsOld,
-    Code::KernelDiffers,
-    Code::NearLimit,
-    Code::HiddenMember,
-    Code::DnsFamilies,
-    Code::LoopbackName,
-];
-
-/// Phrases which show that a remedy gives a node a new name or flag, and so needs a restart, even
-/// if its code is not in `AT_NEXT_START`.
-const OF_NEXT_START: [&str; 3] = [RELEASE_NODE, START_THAT_NODE_AS, ERL_AFLAGS];
 
 /// The findings whose remedy only tells the user to wait or to investigate. The remedy of any other
 /// finding may start or connect a node, and so put a replica at risk.
@@ -118,7 +82,8 @@ pub(crate) fn add_precautions(
         let mut steps = found.iter().flat_map(|finding| &finding.evidence);
         !steps.any(|(_, command)| Some(command) == export.as_ref())
     });
-    add_those_for_restarts(found, all, &lone, services);
+    let lone_nodes = Vec::from_iter(lone.iter().map(|(node, _)| *node));
+    restarts::add_warnings(found, all, &lone_nodes, services);
     if !warns && lone.is_empty() || found.iter().all(is_passive) {
         return;
     }
@@ -139,10 +104,6 @@ pub(crate) fn shows_exesdb(node: &Examined) -> bool {
 
 pub(crate) fn is_exesdb_name(node: &NodeName) -> bool {
     node.name().starts_with("ex_esdb")
-}
-
-fn has_exports(finding: &Finding) -> bool {
-    finding.evidence.iter().any(|(step, _)| step == "export")
 }
 
 /// Returns `remedy` without the advice to save the lone replicas.
@@ -167,7 +128,8 @@ pub fn take_precaution(findings: &mut [Finding]) -> Option<String> {
 
 fn is_passive(finding: &Finding) -> bool {
     let remedy = &finding.remedy;
-    PASSIVE.contains(&finding.code) || remedy.starts_with(NOTHING) && !remedy.contains(OTHERWISE)
+    PASSIVE.contains(&finding.code) && !remedy.contains(NEXT_START)
+        || remedy.starts_with(NOTHING) && !remedy.contains(OTHERWISE)
 }
 
 /// Returns the stores of which `node` is the only member, and which it would delete to join another
@@ -236,7 +198,7 @@ fn saving(
         lone.iter()
             .map(move |(node, store)| format!("Run `{}`", command(node, *store)))
     };
-    steps.push("Stop the applications that write".to_owned());
+    steps.push(capitalized(&cluster_monitor::stop_writes(all, services)));
     steps.extend(run(commands::export_lone));
     let is_silent = |node: &Examined| node.facts.is_none() && !node.is_guest();
     if !warns && all.iter().any(is_silent) {
@@ -256,50 +218,10 @@ fn saving(
     steps.join(". ")
 }
 
-const CANNOT_EXPORT: &str = "beamlink cannot export the store of this version";
-
-fn add_those_for_restarts(
-    found: &mut [Finding],
-    all: &[Examined],
-    lone: &[(&NodeName, Option<&str>)],
-    services: &BTreeMap<NodeName, Services>,
-) {
-    let mut others = all.to_vec();
-    others.retain(|other| lone.iter().all(|(node, _)| **node != other.node));
-    let nodes = answered(&others).filter(|(_, facts)| facts.runs("ex_esdb"));
-    let mut members: BTreeSet<&NodeName> = nodes.map(|(node, _)| node).collect();
-    let Some(node) = members.first().copied() else {
-        return;
-    };
-    let has_events = |node: &&NodeName| {
-        let streams = services.get(*node).map(|services| &services.streams);
-        streams.is_some_and(|streams| streams.values().any(|count| *count > 0))
-    };
-    let replicas = members.iter().chain(lone.iter().map(|(node, _)| node));
-    let source = replicas.copied().find(has_events).unwrap_or(node);
-    members.extend(others.iter().flat_map(Examined::store_members));
-    let wait = commands::wait(node, members.len());
-    let wait = format!("stop no other node until `{wait}` succeeds");
-    let before_restart = match version::finding(services) {
-        Some(_) => format!("and {CANNOT_EXPORT}"),
-        // Do not advise an ordinary export if the store is split, because it would save only one
-        // side. The finding about the split has its own export commands.
-        None if found.iter().any(has_exports) => format!("so {wait}"),
-        None => format!(
-            "so export first (`beamlink events export FILE --node {}`), and {wait}",
-            quoted(source.as_str())
-        ),
-    };
-    for finding in found.iter_mut().filter(|finding| !has_exports(finding)) {
-        if AT_NEXT_START.contains(&finding.code)
-            || OF_NEXT_START
-                .iter()
-                .any(|words| finding.remedy.contains(words))
-        {
-            finding.remedy +=
-                &format!(". An ExESDB node deletes its replica when it stops, {before_restart}");
-        }
-    }
+fn capitalized(text: &str) -> String {
+    let mut characters = text.chars();
+    let first = characters.next().map(|first| first.to_ascii_uppercase());
+    first.into_iter().chain(characters).collect()
 }
 
 #[cfg(test)]

@@ -4,13 +4,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::rescue::Rescue;
-use super::{commands, version};
+use super::{cluster_monitor, commands, version};
 use crate::NodeName;
 use crate::cluster::exesdb::store::{Judgement, Replica, Side, StoreFault, View, listed};
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
 use crate::findings::majority::{answered, subject};
 use crate::is_of_guest;
+use crate::phrases::FIX_AND_STOP_WRITES;
 use crate::survey::{Examined, Facts, Matrix, Services, Store};
 
 /// Judges each store that a node runs, or for which it has a gateway worker.
@@ -194,6 +195,10 @@ pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
     }));
     for finding in &mut found {
         add_replacement(finding, &judgements, services);
+        if finding.remedy.contains(FIX_AND_STOP_WRITES) {
+            let steps = cluster_monitor::stop_writes(all, services);
+            finding.remedy = finding.remedy.replace(FIX_AND_STOP_WRITES, &steps);
+        }
     }
     if let Some((node, count)) = store_to_wait_for(all, &judgements) {
         for finding in &mut found {
@@ -257,6 +262,11 @@ pub(crate) fn unasked(all: &[Examined], found: &[Finding]) -> Vec<Finding> {
 /// Returns whether `finding` has the commands that merge the sides of a store.
 pub(crate) fn merges(finding: &Finding) -> bool {
     finding.evidence.iter().any(|(step, _)| step == "delete")
+}
+
+/// Returns whether `finding` has the commands that export each side of a store.
+pub(super) fn has_exports(finding: &Finding) -> bool {
+    finding.evidence.iter().any(|(step, _)| step == "export")
 }
 
 fn of_store(

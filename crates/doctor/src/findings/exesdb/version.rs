@@ -9,6 +9,9 @@ use crate::finding::Finding;
 use crate::findings::majority::subject;
 use crate::survey::Services;
 
+/// Says why a remedy has no command that exports the store of such a version.
+pub(super) const CANNOT_EXPORT: &str = "beamlink cannot export the store of this version";
+
 /// Returns a finding if any node runs an unsupported version of ExESDB. That finding replaces all
 /// findings about stores and Swarm, because a store cannot be judged from only some of its members.
 pub(crate) fn finding(services: &BTreeMap<NodeName, Services>) -> Option<Finding> {

@@ -10,8 +10,9 @@ use crate::cluster::Event;
 pub(in crate::cluster) fn defect_warning(way: &str) -> String {
     format!(
         "set {FIX} in the environment of every ExESDB node and gateway: without it, four nodes \
-         that join or leave within 6 s erase the store, and only one guest can be visible. To fix \
-         the running nodes until they restart, {way}"
+         that join or leave within 6 s erase the store, and only one guest can be visible. A node \
+         deletes its replica when it stops, so export the store before you restart one. To fix the \
+         running nodes until they restart, {way}"
     )
 }
 

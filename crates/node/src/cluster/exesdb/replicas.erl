@@ -51,4 +51,5 @@ Replica = fun(Store) ->
 end,
 
 #{uptime => Uptime,
+  has_exesdb => Has(ex_esdb),
   stores => [Replica(Store) || Has(khepri), Store <- StoreIds]}.

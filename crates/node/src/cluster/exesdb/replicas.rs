@@ -14,6 +14,8 @@ use crate::term::{Atom, Term};
 pub struct Replicas {
     /// The seconds since the node started.
     pub uptime: u64,
+    /// Whether it has loaded the application `ex_esdb`, which it need not have started.
+    pub has_exesdb: bool,
     /// Its copy of each store.
     pub stores: Vec<LocalReplica>,
 }

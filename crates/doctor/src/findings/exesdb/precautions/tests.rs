@@ -42,11 +42,34 @@ fn no_remedy_restarts_a_node_of_exesdb() {
 fn a_setting_for_the_next_start_comes_with_precautions_beside_exesdb() {
     for code in Code::ALL {
         assert_eq!(remedy(*code, &["phoenix"]), code.remedy());
-        if code.remedy().contains("next start") && *code != Code::TicktimeDiffers {
+        if code.remedy().contains("next start") {
             let remedy = remedy(*code, &["ex_esdb", "ex_esdb_gater"]);
             assert!(remedy.contains("--replicas 1 "), "{code}: {remedy}");
         }
     }
+}
+
+const DELETES: &str = "An ExESDB node deletes its replica when it stops";
+
+/// If a new code appears in this list, decide whether its remedy needs the restart of a running
+/// ExESDB node. If it does, add it to `AT_NEXT_START` instead.
+#[test]
+fn only_these_remedies_need_no_restart_of_exesdb() {
+    let is_bare = |code: &&Code| !remedy(**code, &["ex_esdb"]).contains(DELETES);
+    let bare = Vec::from_iter(Code::ALL.iter().filter(is_bare).map(|code| code.name()));
+    let expected = "cookie-file-mode host-unresolved host-silent via-failed epmd-down node-unknown \
+        node-frozen certificate-not-yet-valid certificate-expired certificate-other-host \
+        certificate-without-san certificate-usage not-allowed not-erlang handshake-failed \
+        rpc-failed node-unexamined dns-unanswered guest-behind-dns-name own-echo-lost \
+        crashing-heartbeats kubernetes-forbidden kubernetes-unanswered kubernetes-not-ready \
+        gossip-clock-differs reckon-clock-differs gossip-out-of-reach partitioned \
+        overlapping-partition missing-edge connection-lost mnesia-split mnesia-stopped \
+        swarm-silent swarm-stuck split-brain disk-full no-quorum member-down store-stopped \
+        members-differ no-leader exesdb-version-unsupported store-unexamined store-starting \
+        certificate-unverifiable certificate-expires-soon strategy-unexamined too-many-nodes \
+        guest-sorts-first guest-counted join-hears-nobody other-cluster not-gossip cannot-listen \
+        clock-wrong secret-file-mode";
+    assert_eq!(bare.join(" "), expected);
 }
 
 /// The replica on `a@h`.
@@ -171,7 +194,7 @@ fn has_in_order(text: &str, parts: &[&str]) -> bool {
 fn each_remedy_begins_with_saving_a_lone_replica() {
     let steps = [
         "the only member",
-        "Stop the applications that write",
+        "top the writes, but no node or application that contains ExESDB",
         "events export saved-",
         "--node a@h --replica",
         "follow the other advice",
@@ -235,16 +258,55 @@ fn export_first_prefers_a_replica_with_events() {
         ([State::Empty, State::Empty], "a@h"),
         ([State::Empty, State::OneOfTwo], "c@h"),
         ([State::Restarting, State::OneOfTwo], "c@h"),
-        ([State::Empty, State::Lone], "c@h"),
         ([State::Lone, State::OneOfTwo], "c@h"),
     ] {
         let mut survey = survey(states[0]);
         add_node(&mut survey, "c@h", states[1]);
+        // Leave the stores unexamined, as `--only nodes` does. They would count as split.
+        survey.nodes.iter_mut().for_each(|node| node.stores = None);
         let subject = Subject::Node(name("d@h"));
         let mut found = [Finding::new(Code::CookieMismatch, subject, "seen")];
         finish(&mut found, &survey);
         let export = format!("export FILE --node {expected}`), and stop no other node");
         assert!(found[0].remedy.contains(&export), "{}", found[0]);
+    }
+}
+
+#[test]
+fn the_steps_for_a_lone_node_replace_the_warning_about_restarts() {
+    let mut survey = survey(State::Empty);
+    add_node(&mut survey, "c@h", State::Lone);
+    let subject = Subject::Node(name("a@h"));
+    let mut found = [Finding::new(Code::ClusterMonitorCrashes, subject, "seen")];
+    finish(&mut found, &survey);
+    assert!(
+        take_precaution(&mut found)
+            .unwrap()
+            .contains("export saved-s-c@h.events")
+    );
+    assert_eq!(found[0].remedy, Code::ClusterMonitorCrashes.remedy());
+}
+
+/// Writers that left a lone node with the defect once erased its store before the export.
+#[test]
+fn a_lone_node_is_fixed_before_the_writes_stop_unless_it_is_known_to_have_the_fix() {
+    let known = |has_defect| {
+        Ok(Some(Gateway {
+            has_defect,
+            ..Gateway::default()
+        }))
+    };
+    for (gateway, needs_fix) in [(known(true), true), (Ok(None), true), (known(false), false)] {
+        let mut survey = survey(State::Lone);
+        survey.services.get_mut(&name("a@h")).unwrap().gateway = gateway;
+        let precaution = take_precaution(&mut crate::findings(&survey)).unwrap();
+        let steps = [
+            "`beamlink rpc a@h --all",
+            "Then stop the writes",
+            "events export",
+        ];
+        assert_eq!(has_in_order(&precaution, &steps), needs_fix, "{precaution}");
+        assert_eq!(precaution.contains(". Stop the writes"), !needs_fix);
     }
 }
 
@@ -333,7 +395,11 @@ fn a_split_store_keeps_its_own_exports() {
     let subject = Subject::Node(name("b@h"));
     found[0] = Finding::new(Code::SecretDiffers, subject, "seen");
     finish(&mut found, &survey);
-    assert!(found[0].remedy.contains("so stop no other node"));
+    assert!(
+        found[0]
+            .remedy
+            .ends_with("so restart no node until the split store is repaired")
+    );
 
     // Without the section about stores, no finding has those commands.
     let mut found = crate::findings::of_sections(&survey, |section| section == Section::Whole);
@@ -351,7 +417,7 @@ fn folding_hides_no_precaution_and_no_condition() {
     let warnings = [
         "if this is another cluster",
         "first save the events",
-        "so export first",
+        "xport first",
         "restart no node",
     ];
     let mut folded = 0;
@@ -396,6 +462,6 @@ fn advice_to_rename_a_member_has_the_precaution_for_restarts() {
         unknown(),
     ];
     finish(&mut found, &survey);
-    let has_it = found.map(|finding| finding.remedy.contains("so export first"));
+    let has_it = found.map(|finding| finding.remedy.contains(DELETES));
     assert_eq!(has_it, [true, true, false]);
 }

@@ -381,3 +381,77 @@ fn the_deletion_of_a_replica_without_a_leader_has_no_placeholder_left() {
     assert!(text.contains("has_quorum") && text.contains(":ra.remove_member"));
     assert!(!text.contains("%>"), "{text}");
 }
+
+/// Gives each node the defect of the `ClusterMonitor`, and returns the remedy for `code`.
+fn remedy_with_defect(mut survey: Survey, code: Code) -> String {
+    for services in survey.services.values_mut() {
+        if let Ok(Some(gateway)) = &mut services.gateway {
+            gateway.has_defect = true;
+        }
+    }
+    let mut found = crate::findings(&survey).into_iter();
+    found.find(|finding| finding.code == code).unwrap().remedy
+}
+
+/// Setting the fix's variable restarts the nodes, and the hint once did not say what that costs.
+#[test]
+fn the_warning_about_a_restart_fits_the_state_of_the_store() {
+    let export = [
+        "events export FILE",
+        "validate",
+        "events compare FILE",
+        "--keep-both",
+    ];
+    let stop = ["rpc a@h --all", "stop the writes", "across the restart"];
+    let few = [&stop[..], &export].concat();
+    for (views, expected) in [
+        ("a:a:a", &few[..]),
+        ("a:ab:a b:ab:a", &few),
+        ("a:abc:a b:abc:a c:abc:a", &export),
+        ("a:abc:a b:abc:a", &export),
+        ("a:ab:a b:ab:a c:c:c", &["restart no node"]),
+        ("a:ab:a b:ab:a c:abc:", &["restart no node"]),
+        ("a:abcd:a b:abcd:a", &["restart no node"]),
+    ] {
+        let remedy = remedy_with_defect(cluster(views), Code::ClusterMonitorCrashes);
+        let (_, advice) = remedy
+            .split_once("deletes its replica when it stops")
+            .expect(views);
+        let mut said = [&few[..], &["restart no node"]].concat();
+        said.retain(|phrase| advice.contains(phrase));
+        said.sort_by_key(|phrase| advice.find(phrase));
+        assert_eq!(said, expected, "{views}: {advice}");
+    }
+}
+
+/// Writers that left nodes with the defect once erased both sides before the exports.
+#[test]
+fn a_rescue_first_fixes_one_node_of_each_part() {
+    let targets = |remedy: &str| {
+        let (fix, _) = remedy
+            .split_once("stop the writes, but no node")
+            .expect(remedy);
+        let commands = fix.split("`beamlink rpc ").skip(1);
+        String::from_iter(commands.map(|command| &command[..1]))
+    };
+    let mut survey = cluster("a:ab:a b:ab:a c:c:c");
+    assert_eq!(targets(&crate::findings(&survey)[0].remedy), "");
+    assert_eq!(
+        targets(&remedy_with_defect(
+            cluster("a:ab:a b:ab:a c:c:c"),
+            Code::SplitBrain
+        )),
+        "a"
+    );
+    for node in &mut survey.nodes {
+        let is_apart = node.node == name('c');
+        let listed = &mut node.facts.as_mut().unwrap().nodes;
+        listed.retain(|other| !is_apart && *other != name('c'));
+    }
+    assert_eq!(targets(&remedy_with_defect(survey, Code::SplitBrain)), "ac");
+
+    let mut survey = cluster("a:abd:a b:abd:a c:c:c d:abd:a");
+    silence(&mut survey, "d", CUT_OFF, true);
+    let found = findings(&survey.nodes, &survey.services);
+    assert_eq!(targets(&found[0].remedy), "a", "d may lack the fix");
+}

@@ -200,7 +200,11 @@ fn a_node_that_is_alone_beside_another_replica_keeps_guests_out() {
                 is_starting: Some(uptime < 30),
             });
             let stores = Vec::from_iter(own);
-            Replicas { uptime, stores }
+            Replicas {
+                uptime,
+                has_exesdb: true,
+                stores,
+            }
         };
         split(&Vec::from_iter(
             (0..).map(name).zip(nodes.iter().map(replicas)),

@@ -80,7 +80,9 @@ impl SpawnService for Arc<Answers> {
             "lib_dir" => Term::nil(),
             "expr" if bindings().contains("CountStreams") => {
                 let uptime = 60 * u8::from(!self.is_new.load(Ordering::SeqCst));
-                Term::parse_erlang(&format!("#{{uptime => {uptime}, stores => []}}")).unwrap()
+                let replicas =
+                    format!("#{{uptime => {uptime}, has_exesdb => false, stores => []}}");
+                Term::parse_erlang(&replicas).unwrap()
             }
             "expr" => {
                 let is_taken = self.is_taken.load(Ordering::SeqCst);

@@ -1,0 +1,170 @@
+//! Adds a warning to each remedy that needs the restart of a running ExESDB node.
+//!
+//! No remedy restarts such a node, but some settings take effect only at its next start. A node
+//! deletes its replica when it stops, so restarts that overlap erase the store. With one or two
+//! members, a single restart can do that.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use beamlink_wire::shell::quoted;
+
+use super::stores::{has_exports, judgements};
+use super::version::{self, CANNOT_EXPORT};
+use super::{cluster_monitor, commands};
+use crate::NodeName;
+use crate::cluster::exesdb::store::StoreFault;
+use crate::code::Code;
+use crate::finding::Finding;
+use crate::phrases::{
+    ERL_AFLAGS, GIVE_ALL_NODES, NEXT_START, RELEASE_NODE, RESTART_NO_NODE, START_ALL_NODES,
+    START_THAT_NODE_AS,
+};
+use crate::survey::{Examined, Services};
+
+/// The findings whose remedy changes how a node is started.
+const AT_NEXT_START: &[Code] = &[
+    Code::NameForm,
+    Code::StrategyMalformed,
+    Code::StrategyNotRunning,
+    Code::StrategyListsNobody,
+    Code::StrategyWrongNames,
+    Code::SameNameTwice,
+    Code::HostResolvesElsewhere,
+    Code::EpmdSilent,
+    Code::StalePort,
+    Code::TlsOnly,
+    Code::PlainOnly,
+    Code::CertificateAuthority,
+    Code::CertificateMissing,
+    Code::TlsVersions,
+    Code::TlsCiphers,
+    Code::PortFiltered,
+    Code::PortClosed,
+    Code::CookieMismatch,
+    Code::FlagsRejected,
+    Code::DnsEmpty,
+    Code::DnsNoNode,
+    Code::DnsFamilies,
+    Code::MulticastJoin,
+    Code::NoBroadcast,
+    Code::GossipPortTaken,
+    Code::GossipNoRoute,
+    Code::NoSuchInterface,
+    Code::DeafIfAddr,
+    Code::GroupNotJoined,
+    Code::AddressIsUnicast,
+    Code::EpmdAlien,
+    Code::KubernetesNoMatch,
+    Code::KubernetesOtherName,
+    Code::GossipStrategyDiffers,
+    Code::PlainHeartbeats,
+    Code::SecretDiffers,
+    Code::AddressDiffers,
+    Code::PortDiffers,
+    Code::GossipBlocked,
+    Code::NotGossiping,
+    Code::StrategyNeverRetries,
+    Code::NodeAlone,
+    Code::ClusterMonitorCrashes,
+    Code::TlsOptionsDiffer,
+    Code::TlsOld,
+    Code::KernelDiffers,
+    Code::NearLimit,
+    Code::HiddenMember,
+    Code::LoopbackName,
+    Code::WeakSecret,
+    Code::WeakCookie,
+];
+
+/// Phrases which show that a remedy gives a node a new name or flag, and so needs a restart, even
+/// if its code is not in `AT_NEXT_START`.
+const OF_NEXT_START: [&str; 6] = [
+    RELEASE_NODE,
+    START_THAT_NODE_AS,
+    ERL_AFLAGS,
+    GIVE_ALL_NODES,
+    START_ALL_NODES,
+    NEXT_START,
+];
+
+/// Appends the warning to each remedy in `found` that needs a restart. The nodes `lone` get steps
+/// of their own from `precautions.rs`.
+pub(super) fn add_warnings(
+    found: &mut [Finding],
+    all: &[Examined],
+    lone: &[&NodeName],
+    services: &BTreeMap<NodeName, Services>,
+) {
+    if !found.iter().any(needs_restart) {
+        return;
+    }
+    let Some(advice) = advice(found, all, lone, services) else {
+        return;
+    };
+    for finding in found.iter_mut().filter(|finding| needs_restart(finding)) {
+        finding.remedy += &format!(". An ExESDB node deletes its replica when it stops, {advice}");
+    }
+}
+
+fn needs_restart(finding: &Finding) -> bool {
+    let mut phrases = OF_NEXT_START.iter();
+    AT_NEXT_START.contains(&finding.code) || phrases.any(|phrase| finding.remedy.contains(phrase))
+}
+
+/// Returns the second half of the warning, which says what to do. Returns `None` if no examined
+/// node has a replica that needs the warning.
+fn advice(
+    found: &[Finding],
+    all: &[Examined],
+    lone: &[&NodeName],
+    services: &BTreeMap<NodeName, Services>,
+) -> Option<String> {
+    let others = Vec::from_iter(all.iter().filter(|node| !lone.contains(&&node.node)));
+    let nodes = others.iter().filter(|node| node.has_exesdb(services));
+    let mut members = BTreeSet::from_iter(nodes.clone().map(|node| &node.node));
+    let node = *members.first()?;
+    let has_events = |node: &&NodeName| {
+        let streams = services.get(*node).map(|services| &services.streams);
+        streams.is_some_and(|streams| streams.values().any(|count| *count > 0))
+    };
+    // Give no advice beside the steps for a lone node, which export and import its events. Make an
+    // exception if another node has events, because those steps do not save them.
+    let source = members.iter().copied().find(has_events);
+    let source = source.or(lone.is_empty().then_some(node))?;
+    if version::finding(services).is_some() {
+        return Some(format!("and {CANNOT_EXPORT}"));
+    }
+    // Advise no export beside a split store or a lost quorum, because an ordinary one would fail or
+    // save only one side. Look at the stores too, because a partition hides `no-quorum`.
+    let stores = judgements(all, services);
+    let faults = || stores.values().flat_map(|store| &store.faults);
+    let is_split = |fault| matches!(fault, &StoreFault::Split(_) | &StoreFault::Outside(_));
+    let is_rescue = |finding: &Finding| finding.code == Code::SplitBrain || has_exports(finding);
+    if faults().any(is_split) || found.iter().any(is_rescue) {
+        return Some(format!(
+            "so {RESTART_NO_NODE} until the split store is repaired"
+        ));
+    }
+    if faults().any(|fault| matches!(fault, StoreFault::NoQuorum { .. })) {
+        return Some(format!(
+            "so {RESTART_NO_NODE} until the store has a quorum again"
+        ));
+    }
+    members.extend(nodes.flat_map(|node| node.store_members()));
+    let sizes = stores.values().map(|store| store.members().len());
+    let first = match sizes.min().unwrap_or(members.len()) {
+        // With so few members, one restart can erase the store, so the export must have every
+        // event.
+        ..=2 => format!(
+            "so {}. Keep the writes off across the restart. Export first",
+            cluster_monitor::stop_writes(all, services)
+        ),
+        _ => "so export first".to_owned(),
+    };
+    let (wait, source) = (commands::wait(node, members.len()), quoted(source.as_str()));
+    Some(format!(
+        "{first} (`beamlink events export FILE --node {source}`), and stop no other node until \
+         `{wait}` succeeds. Afterwards run `beamlink events compare FILE --node {source}`, and if \
+         events are missing, `beamlink events import FILE --keep-both --node {source}`"
+    ))
+}
