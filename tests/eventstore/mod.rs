@@ -10,6 +10,7 @@ mod client;
 mod commands;
 mod copies;
 mod faults;
+mod foreign;
 pub(crate) mod ground;
 mod lone;
 mod memory;

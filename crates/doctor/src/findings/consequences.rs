@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::exesdb::foreign::is_of_foreign_store;
 use super::majority::subject;
 use crate::NodeName;
 use crate::code::Code;
@@ -63,7 +64,7 @@ pub(super) fn without_consequences(mut found: Vec<Finding>) -> Vec<Finding> {
     let stuck = found.iter().filter(|it| it.code == Code::SwarmStuck);
     let stuck = Vec::from_iter(stuck.flat_map(nodes));
     for split in found.iter_mut().filter(|it| it.code == Code::SplitBrain) {
-        if nodes(split).iter().any(|node| stuck.contains(node)) {
+        if !is_of_foreign_store(split) && nodes(split).iter().any(|node| stuck.contains(node)) {
             split.seen += ". The cause is swarm-stuck: a node that waits for Swarm does not join";
         }
     }

@@ -305,6 +305,7 @@ mod tests {
                 "mod.rs",
                 "consequences.rs",
                 "doubt.rs",
+                "foreign.rs",
                 "precautions.rs",
                 "properties.rs",
                 "restarts.rs",

@@ -27,7 +27,7 @@ use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
 pub(crate) use self::admission::ExEsdb;
-pub use self::replicas::{LocalReplica, Replicas};
+pub use self::replicas::{LocalReplica, Replicas, is_foreign_store};
 pub use self::version::is_unsupported;
 use crate::NodeName;
 use crate::otp::GUEST_LIMIT;

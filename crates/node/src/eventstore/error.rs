@@ -26,8 +26,8 @@ pub enum StoreError {
     #[error("ReckonDB is not supported: the store {0:?} belongs to it, not to ExESDB 0.11")]
     Unsupported(String),
     /// The node has an unsupported version of ExESDB, or it lacks a function of ExESDB, khepri or
-    /// ra that the client calls, or the function has changed. Nothing was written, and a retry does
-    /// not help.
+    /// ra that the client calls, or the function has changed. An export also returns this for a
+    /// store that is not ExESDB's. Nothing was written, and a retry does not help.
     #[error(
         "this version of beamlink cannot use the store on {node} ({}): {reason}; it supports \
          ex_esdb 0.11 with khepri 0.17 to 0.19",

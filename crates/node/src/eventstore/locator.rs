@@ -21,6 +21,7 @@ use super::known::{Known, Leader, Survey};
 use super::link::Link;
 use super::view::Answer;
 use crate::NodeName;
+use crate::cluster::exesdb::is_foreign_store;
 use crate::cluster::exesdb::store::too_many_guests;
 use crate::lock::Lock;
 use crate::log;
@@ -271,6 +272,22 @@ impl Locator {
         let state = self.state.lock().unpoisoned();
         let answer = state.answers.get(node);
         answer.map_or(Ok(()), |answer| answer.check_writing(node))
+    }
+
+    /// Fails if the last survey has shown that the store belongs to another application than
+    /// ExESDB. An export would lack its data, and still look complete.
+    pub(super) fn check_exporting(&self) -> Result<(), StoreError> {
+        const REASON: &str = "no node that runs it has loaded ExESDB, so an export would lack its \
+            data. Use the tools of the store's application";
+        let (store, state) = (self.store.as_str(), self.state.lock().unpoisoned());
+        let mut answers = state.answers.iter();
+        let replicas = state.answers.values().map(|answer| &answer.replicas);
+        match answers.find(|(_, answer)| answer.replicas.get(store).is_some()) {
+            Some((node, answer)) if is_foreign_store(store, replicas) => {
+                Err(answer.incompatible(node, REASON.to_owned()))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Returns the answers of those nodes that give one.

@@ -88,7 +88,7 @@ impl Answer {
         }
     }
 
-    fn incompatible(&self, node: &NodeName, reason: String) -> StoreError {
+    pub(super) fn incompatible(&self, node: &NodeName, reason: String) -> StoreError {
         StoreError::Incompatible {
             node: node.clone(),
             versions: self.versions.clone(),

@@ -2,6 +2,7 @@
 
 pub(super) mod cluster_monitor;
 mod commands;
+pub(super) mod foreign;
 pub(super) mod precautions;
 mod rescue;
 mod restarts;

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use beamlink_wire::shell::quoted;
 
+use super::foreign::{is_foreign, is_of_foreign_store};
 use super::stores::{has_exports, judgements};
 use super::version::{self, CANNOT_EXPORT};
 use super::{cluster_monitor, commands};
@@ -43,7 +44,6 @@ const AT_NEXT_START: &[Code] = &[
     Code::CookieMismatch,
     Code::FlagsRejected,
     Code::DnsEmpty,
-    Code::DnsNoNode,
     Code::DnsFamilies,
     Code::MulticastJoin,
     Code::NoBroadcast,
@@ -136,10 +136,13 @@ fn advice(
     }
     // Advise no export beside a split store or a lost quorum, because an ordinary one would fail or
     // save only one side. Look at the stores too, because a partition hides `no-quorum`.
-    let stores = judgements(all, services);
+    let mut stores = judgements(all, services);
+    stores.retain(|store, _| !is_foreign(store, services));
     let faults = || stores.values().flat_map(|store| &store.faults);
     let is_split = |fault| matches!(fault, &StoreFault::Split(_) | &StoreFault::Outside(_));
-    let is_rescue = |finding: &Finding| finding.code == Code::SplitBrain || has_exports(finding);
+    let is_rescue = |finding: &Finding| {
+        finding.code == Code::SplitBrain && !is_of_foreign_store(finding) || has_exports(finding)
+    };
     if faults().any(is_split) || found.iter().any(is_rescue) {
         return Some(format!(
             "so {RESTART_NO_NODE} until the split store is repaired"

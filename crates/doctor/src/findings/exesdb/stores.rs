@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::foreign::{is_foreign, without_repairs};
 use super::rescue::Rescue;
 use super::{cluster_monitor, commands, version};
 use crate::NodeName;
@@ -13,6 +14,10 @@ use crate::findings::majority::{answered, subject};
 use crate::is_of_guest;
 use crate::phrases::FIX_AND_STOP_WRITES;
 use crate::survey::{Examined, Facts, Matrix, Services, Store};
+
+/// What the doctor has seen of a node that is still joining its store.
+const JOINING: &str = "the store does not run there yet, has no other member there, or is still \
+    being copied or replaced";
 
 /// Judges each store that a node runs, or for which it has a gateway worker.
 pub fn judgements<'a>(
@@ -135,7 +140,9 @@ pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
         return [guests_first(all), vec![unsupported]].concat();
     }
     let mut found = Vec::new();
-    let judgements = judgements(all, services);
+    let (foreign, judgements): (BTreeMap<_, _>, BTreeMap<_, _>) = judgements(all, services)
+        .into_iter()
+        .partition(|(store, _)| is_foreign(store, services));
     found.extend(services.keys().filter_map(|node| {
         let (directory, free) = full_disk(node, services)?;
         let seen = format!("{free} KiB are free in {directory}");
@@ -145,38 +152,20 @@ pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
             seen,
         ))
     }));
-    for (store, judgement) in &judgements {
-        for new in of_store(store, judgement, all, &Rescue::of(store, services)) {
-            // Merge findings with the same code and subject, so that a node that is down gets one
-            // finding, however many stores it has.
-            let is_same = |old: &&mut Finding| (old.code, &old.subject) == (new.code, &new.subject);
-            match found.iter_mut().find(is_same) {
-                Some(old) => {
-                    old.seen = format!("{}; {}", old.seen, new.seen);
-                    old.evidence.extend(new.evidence);
-                }
-                None => found.push(new),
-            }
-        }
-    }
+    found.extend(of_stores(&judgements, all, services));
     let mut add = |code, seen: &str, applies: &dyn Fn(&Examined, &Facts) -> bool| {
         let applies = |node: &&Examined| node.facts.iter().any(|facts| applies(node, facts));
         let nodes = Vec::from_iter(all.iter().filter(applies).map(|node| node.node.clone()));
         found.extend((!nodes.is_empty()).then(|| Finding::new(code, subject(nodes), seen)));
     };
-    add(
-        Code::StoreStarting,
-        "the store does not run there yet, has no other member there, or is still being copied or \
-         replaced",
-        &|node, facts| {
-            let has_none = node.stores.as_ref().is_some_and(|it| it.stores.is_empty());
-            let needs_one = facts.is_starting() && facts.runs("khepri") && facts.runs("ex_esdb");
-            let mut stores = judgements.values();
-            needs_one && has_none
-                || stores.any(|store| store.starting.contains(&node.node))
-                || will_replace_replica(&node.node, &judgements, services)
-        },
-    );
+    add(Code::StoreStarting, JOINING, &|node, facts| {
+        let has_none = node.stores.as_ref().is_some_and(|it| it.stores.is_empty());
+        let needs_one = facts.is_starting() && facts.runs("khepri") && facts.runs("ex_esdb");
+        let mut stores = judgements.values();
+        needs_one && has_none
+            || stores.any(|store| store.starting.contains(&node.node))
+            || will_replace_replica(&node.node, &judgements, services)
+    });
     add(
         Code::StoreUnexamined,
         "a question about its stores, Swarm or ExESDB's gateway got no answer in time",
@@ -205,7 +194,67 @@ pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
             finding.remedy = commands::fill_wait(&finding.remedy, node, count);
         }
     }
+    found.extend(of_foreign_stores(&foreign, all, services));
     found
+}
+
+/// Returns the findings about the faults of `stores`.
+fn of_stores(
+    stores: &BTreeMap<&str, Judgement>,
+    all: &[Examined],
+    services: &BTreeMap<NodeName, Services>,
+) -> Vec<Finding> {
+    let mut found: Vec<Finding> = Vec::new();
+    for (store, judgement) in stores {
+        for mut new in of_store(store, judgement, all, &Rescue::of(store, services)) {
+            if new.code == Code::SplitBrain && merges(&new) {
+                name_single_nodes(&mut new, store, services);
+            }
+            // Merge findings with the same code and subject, so that a node that is down gets one
+            // finding, however many stores it has.
+            let is_same = |old: &&mut Finding| (old.code, &old.subject) == (new.code, &new.subject);
+            match found.iter_mut().find(is_same) {
+                Some(old) => {
+                    old.seen = format!("{}; {}", old.seen, new.seen);
+                    old.evidence.extend(new.evidence);
+                }
+                None => found.push(new),
+            }
+        }
+    }
+    found
+}
+
+/// Returns the findings about `stores`, which belong to other applications than ExESDB.
+fn of_foreign_stores(
+    stores: &BTreeMap<&str, Judgement>,
+    all: &[Examined],
+    services: &BTreeMap<NodeName, Services>,
+) -> Vec<Finding> {
+    let mut found = of_stores(stores, all, services);
+    let starting = BTreeSet::from_iter(stores.values().flat_map(|store| store.starting.clone()));
+    if !starting.is_empty() {
+        let subject = subject(Vec::from_iter(starting));
+        found.push(Finding::new(Code::StoreStarting, subject, JOINING));
+    }
+    found.into_iter().map(without_repairs).collect()
+}
+
+/// Adds to the finding about a `split` store which nodes are `single`, and how to change that.
+fn name_single_nodes(split: &mut Finding, store: &str, services: &BTreeMap<NodeName, Services>) {
+    let single = services
+        .iter()
+        .filter(|(_, services)| services.replicas.is_single(store));
+    let single = Vec::from_iter(single.map(|(node, _)| node.clone()));
+    if single.is_empty() {
+        return;
+    }
+    split.seen += &format!(
+        ". ExESDB's db_type is `single` on {}, and such a node never joins another",
+        listed(&single)
+    );
+    split.remedy += ". Only after this rescue, set EX_ESDB_DB_TYPE=cluster on all nodes with the \
+        store, by section 6 of docs/EXESDB.md, because a restart deletes the replica";
 }
 
 /// Returns whether `node` is about to replace its replica, because it has come back from a crash as

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::iter::successors;
 
+use super::foreign::is_foreign;
 use super::{commands, version};
 use crate::NodeName;
 use crate::code::Code;
@@ -34,19 +35,20 @@ pub(crate) fn findings(
         return Vec::new();
     }
     let (mut waiting, mut unregistered) = (Vec::new(), Vec::new());
-    for (node, services, swarm) in &answers {
+    for (node, own, swarm) in &answers {
         let waits_for = swarm.waits_for.as_ref();
         match swarm.state.as_deref() {
             Some("tracking") => {
                 let stores = node.replicas().map(|store| store.id.as_str());
-                let lacking = stores.filter(|store| services.has_worker(store) == Some(false));
+                let lacking = stores.filter(|store| own.has_worker(store) == Some(false));
+                let lacking = lacking.filter(|store| !is_foreign(store, services));
                 unregistered.extend(lacking.map(|store| (&node.node, store)));
             }
             // Skip a tracker that does not answer. `stores.rs` reports it as `SwarmSilent`.
             None => {}
             // Skip a tracker that waits for a connected node which does not answer. The tracker
             // continues by itself when that node answers again, or is disconnected.
-            Some(_) if waits_for.is_some_and(|it| node.lists(it) && services.misses(it)) => {}
+            Some(_) if waits_for.is_some_and(|it| node.lists(it) && own.misses(it)) => {}
             Some(state) => waiting.push(Waiting {
                 node: &node.node,
                 state,

@@ -59,6 +59,13 @@ impl Replicas {
         self.stores.iter().find(|store| store.id.as_str() == id)
     }
 
+    /// Returns whether ExESDB's `db_type` is `single` on this node, so that it never joins another
+    /// store. That is known only if the node is the only member of the store `id`.
+    pub fn is_single(&self, id: &str) -> bool {
+        let own = self.get(id).filter(|_| self.has_exesdb);
+        own.is_some_and(|own| own.members.len() == 1 && !own.may_join)
+    }
+
     /// Returns the node's view of the store `id`, without its gateway worker.
     pub fn view(&self, id: &str) -> View {
         let Some(own) = self.get(id) else {
@@ -79,4 +86,14 @@ impl Replicas {
             has_events: own.streams > Some(0),
         }
     }
+}
+
+/// Returns whether the store `id` is *foreign*: one of `nodes` runs it, and none that runs it has
+/// loaded ExESDB. Such a store belongs to another application that uses khepri.
+pub fn is_foreign_store<'a>(id: &str, nodes: impl IntoIterator<Item = &'a Replicas>) -> bool {
+    let mut running = nodes
+        .into_iter()
+        .filter(|node| node.get(id).is_some())
+        .peekable();
+    running.peek().is_some() && running.all(|node| !node.has_exesdb)
 }

@@ -19,7 +19,11 @@ pub(super) async fn export<W: Write + Send + 'static>(
     mut output: W,
     progress: impl Fn(u64, Option<u64>),
 ) -> Result<(W, Counts), BackupError> {
+    // Check before the listing, which waits for a leader. Check again after it, because it may be
+    // the first request to find a node that runs the store.
+    store.shared.locator.check_exporting()?;
     let Listing { streams, snapshots } = requests::list(store).await?;
+    store.shared.locator.check_exporting()?;
     let total = streams.iter().map(|(_, length)| length).sum::<u64>() + snapshots.len() as u64;
     let mut keys = streams.into_iter().flat_map(events_of).chain(snapshots);
     let (mut encoder, mut page, mut first) = (Encoder::new(), Vec::new(), None);

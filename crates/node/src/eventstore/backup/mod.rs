@@ -156,7 +156,8 @@ impl<'a> Backup<'a> {
     /// # Errors
     /// Fails if no leader answers in time, if the store is reset during the export, or if writing
     /// to `output` fails. The output then has no end record, so an import detects that it is
-    /// incomplete.
+    /// incomplete. Fails with [`StoreError::Incompatible`] if no node that runs the store has
+    /// loaded ExESDB.
     pub async fn export(self, output: impl Write + Send + 'static) -> Result<Counts, BackupError> {
         let (_, counts) = export::export(&self.source()?, output, &self.progress).await?;
         Ok(counts)

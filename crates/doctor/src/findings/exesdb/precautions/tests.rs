@@ -60,7 +60,7 @@ fn only_these_remedies_need_no_restart_of_exesdb() {
     let expected = "cookie-file-mode host-unresolved host-silent via-failed epmd-down node-unknown \
         node-frozen certificate-not-yet-valid certificate-expired certificate-other-host \
         certificate-without-san certificate-usage not-allowed not-erlang handshake-failed \
-        rpc-failed node-unexamined dns-unanswered guest-behind-dns-name own-echo-lost \
+        rpc-failed node-unexamined dns-unanswered dns-no-node guest-behind-dns-name own-echo-lost \
         crashing-heartbeats kubernetes-forbidden kubernetes-unanswered kubernetes-not-ready \
         gossip-clock-differs reckon-clock-differs gossip-out-of-reach partitioned \
         overlapping-partition missing-edge connection-lost mnesia-split mnesia-stopped \
@@ -145,6 +145,7 @@ fn add_node(survey: &mut Survey, node: &str, state: State) {
     });
     let services = survey.services.entry(name(node)).or_default();
     if has_store {
+        services.replicas.has_exesdb = true;
         services
             .streams
             .extend(streams.map(|count| ("s".to_owned(), count)));

@@ -1,6 +1,8 @@
 use super::*;
+use crate::cluster::exesdb::LocalReplica;
 use crate::cluster::exesdb::store::STARTING;
 use crate::survey::{Gateway, Obstacle, Reach, Stage, Stores, Survey, Swarm};
+use crate::term::{Atom, Term};
 
 fn name(letter: char) -> NodeName {
     format!("{letter}@h").parse().unwrap()
@@ -454,4 +456,112 @@ fn a_rescue_first_fixes_one_node_of_each_part() {
     silence(&mut survey, "d", CUT_OFF, true);
     let found = findings(&survey.nodes, &survey.services);
     assert_eq!(targets(&found[0].remedy), "a", "d may lack the fix");
+}
+
+/// Returns `cluster(views)` with each node's own answer about its store. Only the nodes `loaded`
+/// have loaded ExESDB, and the nodes `single` would not join another store.
+fn with_replicas(views: &str, loaded: &str, single: &str) -> Survey {
+    let mut survey = cluster(views);
+    for node in &mut survey.nodes {
+        let services = survey.services.get_mut(&node.node).unwrap();
+        let has_exesdb = loaded.contains(node.node.name());
+        services.replicas.has_exesdb = has_exesdb;
+        for store in node.replicas() {
+            let members = BTreeSet::from_iter(store.members.iter().flatten().cloned());
+            services.replicas.stores.push(LocalReplica {
+                id: Atom::new(&store.id).unwrap(),
+                server: Term::atom("nil"),
+                streams: None,
+                may_join: has_exesdb && members.len() == 1 && !single.contains(node.node.name()),
+                members,
+                leader: store.leader.clone(),
+                is_starting: Some(false),
+            });
+        }
+        // No node has started ExESDB as an application, because loading it is enough.
+        node.facts.as_mut().unwrap().applications = vec!["khepri".to_owned()];
+        services.gateway = Ok(None);
+    }
+    survey
+}
+
+/// Returns each state of the nodes a, b and c in which each has one of a few views of the store.
+fn all_states() -> impl Iterator<Item = String> {
+    let views = |own| {
+        [
+            format!("{own}:{own}"),
+            "abc:a".into(),
+            "abc:".into(),
+            "abcde:a".into(),
+            "-".into(),
+        ]
+    };
+    let with_c = move |ab: String| views('c').map(|c| format!("{ab} c:{c}"));
+    let with_b = move |a: String| views('b').map(|b| format!("a:{a} b:{b}"));
+    views('a').into_iter().flat_map(with_b).flat_map(with_c)
+}
+
+/// The rescue once exported "0 events" of another application's store, and deleted a replica.
+#[test]
+fn a_foreign_store_has_the_same_findings_without_the_repairs_of_exesdb() {
+    let mut codes = BTreeSet::new();
+    for (views, is_starting) in
+        all_states().flat_map(|views| [(views.clone(), false), (views, true)])
+    {
+        let [foreign, own] = ["", "abc"].map(|loaded| {
+            let mut survey = with_replicas(&views, loaded, "abc");
+            for replica in &mut survey.services.get_mut(&name('c')).unwrap().replicas.stores {
+                replica.is_starting = Some(is_starting);
+            }
+            crate::findings(&survey)
+        });
+        let verdict = |finding: &Finding| (finding.code, finding.severity, finding.subject.clone());
+        assert!(
+            foreign.iter().map(verdict).eq(own.iter().map(verdict)),
+            "{views}"
+        );
+        for finding in foreign {
+            let text = finding.to_string();
+            assert!(finding.remedy.starts_with("use the tools"), "{text}");
+            for claim in [
+                "`",
+                ": beamlink ",
+                "delete",
+                "append",
+                "event",
+                "loses",
+                "single",
+            ] {
+                assert!(!text.contains(claim), "{claim}: {text}");
+            }
+            codes.insert(finding.code.name());
+        }
+    }
+    let expected = "member-down members-differ no-leader no-quorum split-brain store-starting \
+                    store-stopped";
+    assert_eq!(Vec::from_iter(codes).join(" "), expected);
+}
+
+#[test]
+fn a_store_is_foreign_only_if_no_node_that_runs_it_has_loaded_exesdb() {
+    for (loaded, has_rescue) in [("", false), ("d", false), ("a", true), ("c", true)] {
+        let survey = with_replicas("a:ab:a b:ab:a c:c:c d:-", loaded, "");
+        let found = findings(&survey.nodes, &survey.services);
+        assert_eq!(found.iter().any(merges), has_rescue, "{loaded}");
+    }
+}
+
+/// After the rescue, such a store split again at the next restart.
+#[test]
+fn a_split_names_the_nodes_that_are_single_and_keeps_its_commands() {
+    let split = |single| {
+        let survey = with_replicas("a:a:a b:b:b c:c:c", "abc", single);
+        findings(&survey.nodes, &survey.services).remove(0)
+    };
+    let (with, without) = (split("ac"), split(""));
+    assert!(with.seen.contains("`single` on a@h, c@h,"), "{with}");
+    let added = with.remedy.strip_prefix(&without.remedy).unwrap();
+    assert!(added.contains("Only after this rescue, set EX_ESDB_DB_TYPE=cluster"));
+    assert_eq!(with.evidence, without.evidence);
+    assert!(!without.to_string().contains("single"), "{without}");
 }

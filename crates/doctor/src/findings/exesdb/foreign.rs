@@ -1,0 +1,41 @@
+//! The stores of khepri that belong to another application than ExESDB, such as RabbitMQ.
+//!
+//! A split or a lost quorum is a fault there, too. But ExESDB's repairs would delete a replica
+//! without saving its data, because an export has only events and snapshots.
+
+use std::collections::BTreeMap;
+
+use crate::NodeName;
+use crate::cluster::exesdb::is_foreign_store;
+use crate::code::Code;
+use crate::finding::Finding;
+use crate::survey::Services;
+
+const REMEDY: &str = "use the tools of the store's application, such as rabbitmqctl for RabbitMQ. \
+    beamlink repairs only the stores of ExESDB";
+
+/// Returns whether a node is known to run `store`, and none of those nodes has loaded ExESDB.
+pub(super) fn is_foreign(store: &str, services: &BTreeMap<NodeName, Services>) -> bool {
+    is_foreign_store(store, services.values().map(|services| &services.replicas))
+}
+
+/// Returns whether `finding` is about a foreign store.
+pub(crate) fn is_of_foreign_store(finding: &Finding) -> bool {
+    finding.remedy == REMEDY
+}
+
+/// Returns `finding` without its commands, and without the claims that are true only of ExESDB.
+pub(super) fn without_repairs(mut finding: Finding) -> Finding {
+    let is_command = |value: &str| value.starts_with("beamlink ");
+    finding.evidence.retain(|(_, value)| !is_command(value));
+    let means = match finding.code {
+        Code::SplitBrain => "each side accepts its own writes",
+        Code::NoQuorum => {
+            "writes through these nodes wait. Members that do not answer may be down, or may run \
+             behind a partition"
+        }
+        Code::StoreStarting => "the store may be one replica short",
+        code => code.means(),
+    };
+    finding.means(means).remedy(REMEDY)
+}
