@@ -22,3 +22,4 @@ mod search;
 pub(crate) mod sides;
 mod streams;
 mod versions;
+mod waiting;

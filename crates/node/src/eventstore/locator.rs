@@ -39,6 +39,7 @@ const RECENT: Duration = Duration::from_millis(100);
 const BRIEFLY: Duration = Duration::from_millis(500);
 
 /// While a read has no answer, the other members are asked for their leader after each such pause.
+/// All reads share these questions.
 const RECHECK: Duration = Duration::from_secs(1);
 
 /// Where a store was seen.
@@ -83,6 +84,8 @@ pub(super) struct Locator {
     /// When the last search for the leader ended. The lock is held during a search, so that tasks
     /// which need the leader at the same time share one search.
     search: Arc<tokio::sync::Mutex<Option<Instant>>>,
+    /// When the last round of questions for a waiting read ended. The lock is held during a round.
+    recheck: Arc<tokio::sync::Mutex<Option<Instant>>>,
     /// Held by the one task that runs a confirmation, and the search after its failure.
     confirming: Arc<tokio::sync::Mutex<()>>,
     /// Tells our tasks when the last clone of the `Store` is gone. The clones share the only
@@ -108,6 +111,7 @@ impl Locator {
             store,
             state: Mutex::default(),
             search: Arc::default(),
+            recheck: Arc::default(),
             confirming: Arc::default(),
             stores: watch::Sender::new(()),
         }
@@ -361,9 +365,29 @@ impl Locator {
         }
     }
 
-    /// Returns whether the store has elected another leader than `node`. If a member says so, this
-    /// forgets `node` as the leader, and lets a search decide.
+    /// Returns whether the store has elected another leader than `node`.
+    ///
+    /// It asks the members only if no other read has done so within [`RECHECK`]. Questions for each
+    /// read would slow all reads down, and so cause even more questions. The round runs in a task,
+    /// so the other reads get its result even if this one finishes or is cancelled.
     async fn is_replaced(self: &Arc<Self>, node: &NodeName) -> bool {
+        let mut recheck = self.recheck.clone().lock_owned().await;
+        if recheck.is_none_or(|at| at.elapsed() >= RECHECK) {
+            let (locator, node) = (self.clone(), node.clone());
+            let round = self.spawn(Box::pin(async move {
+                locator.search_if_replaced(&node).await;
+                *recheck = Some(Instant::now());
+            }));
+            // Ignore a failed task. The last survey then still names the old leader.
+            let _ = round.await;
+        }
+        let found = self.state.lock().unpoisoned().known.leader();
+        found.is_ok_and(|found| found.node != *node)
+    }
+
+    /// Asks the members besides `node` for their leader. If one names another leader, this forgets
+    /// `node` as the leader, and lets a search decide.
+    async fn search_if_replaced(self: &Arc<Self>, node: &NodeName) {
         let mut others = self.state.lock().unpoisoned().known.members.clone();
         others.remove(node);
         let answers = self.ask(&others).await;
@@ -373,12 +397,12 @@ impl Locator {
         // Search only if a member names another leader. On a slow link, the answers wait behind the
         // read, so a search would record a healthy store as one without a leader.
         if leaders.all(|leader| leader == node) {
-            return false;
+            return;
         }
         let is_old = |known: &mut Leader| known.node == *node;
         self.state.lock().unpoisoned().leader.take_if(is_old);
-        let found = self.known_or_found_leader().await;
-        found.is_ok_and(|found| found.node != *node)
+        // Ignore the result, because each read looks it up in the last survey.
+        let _ = self.known_or_found_leader().await;
     }
 
     /// Returns the leader if it was confirmed a moment ago. What it reads may be out of date.
