@@ -464,6 +464,35 @@ fn the_log_has_colours_on_a_terminal_unless_told_otherwise() {
     }
 }
 
+/// The guest once wrote the file on a thread of tokio, and answered nobody while the disk stalled.
+#[test]
+fn a_state_file_that_blocks_holds_up_neither_the_node_nor_its_stop() {
+    let folder = tempfile::tempdir().unwrap();
+    // Opening a FIFO for writing blocks, as it does for a file on a frozen file system.
+    let mut mkfifo = Command::new("mkfifo");
+    mkfifo.arg(folder.path().join("a@127.0.0.1.alive"));
+    assert!(mkfifo.status().unwrap().success());
+    let (port, directory) = (tcp_and_udp(), folder.path().to_str().unwrap());
+    let guest = Join::start(
+        "a@127.0.0.1",
+        port,
+        &["--no-gossip", "--state-dir", directory],
+    );
+    guest.wait("ready");
+    let peer = format!("a@127.0.0.1={port}");
+    // Each arrival and each departure asks for a write. The guest must keep answering after them.
+    for name in ["b@127.0.0.1", "c@127.0.0.1", "d@127.0.0.1"] {
+        let words = ["--no-gossip", "--peer", &peer, "--exit-when", "1"];
+        assert_eq!(
+            Join::start(name, tcp_and_udp(), &words).end().0.code(),
+            Some(0)
+        );
+        assert_eq!(guest.wait("nodedown")["node"], name);
+    }
+    guest.signal("TERM");
+    assert_eq!(guest.end().0.code(), Some(0));
+}
+
 /// Anybody can make `/tmp/beamlink-<uid>`.
 #[test]
 fn a_state_folder_that_others_have_taken_keeps_nobody_from_starting() {

@@ -9,14 +9,21 @@ use std::fs::{self, DirBuilder, File};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
+use std::sync::mpsc::{TrySendError, sync_channel};
 use std::time::{Duration, SystemTime};
+
+use tokio::sync::{oneshot, watch};
+use tokio::time::timeout;
 
 use crate::NodeName;
 use crate::log;
 
 /// How often the file's timestamp is refreshed. A killed process may have lived up to this much
 /// longer than the timestamp says.
-pub(super) const RENEWAL: Duration = Duration::from_secs(1);
+const RENEWAL: Duration = Duration::from_secs(1);
+
+/// How long a node that stops waits for the last write, at most.
+const LAST_WRITE: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Clone)]
 pub(super) struct LastLife(PathBuf);
@@ -54,8 +61,58 @@ impl LastLife {
         }
     }
 
+    /// Refreshes the file's timestamp while the `count` of peers is above 0, and once more when
+    /// `ended` closes. It then waits for that last write, but no longer than [`LAST_WRITE`].
+    pub(super) async fn keep(
+        self,
+        mut count: watch::Receiver<usize>,
+        mut ended: watch::Receiver<()>,
+    ) {
+        let (renew, finished) = self.start_thread();
+        let mut timer = tokio::time::interval(RENEWAL);
+        let mut has_ended = false;
+        while !has_ended {
+            let before = *count.borrow_and_update();
+            tokio::select! {
+                _ = timer.tick() => {}
+                Ok(()) = count.changed() => {}
+                _ = ended.changed() => has_ended = true,
+            }
+            // Losing the last peer is the moment at which we left the cluster, so record that, too.
+            if before > 0 || *count.borrow() > 0 {
+                renew();
+            }
+        }
+        drop(renew);
+        let _ = timeout(LAST_WRITE, finished).await;
+    }
+
+    /// Starts the thread that writes the file, so that a stalled disk blocks no thread of tokio.
+    ///
+    /// Returns a function that requests a write, and a channel that closes when the thread exits.
+    /// The thread exits once that function is dropped and the last write is done.
+    fn start_thread(self) -> (impl Fn(), oneshot::Receiver<()>) {
+        // Keep at most one request waiting. Its write records the time at which it happens, so it
+        // serves the later requests, too.
+        let (sender, requests) = sync_channel(1);
+        let (life, (running, finished)) = (self.clone(), oneshot::channel::<()>());
+        let thread = std::thread::Builder::new().name("beamlink-state".to_owned());
+        // Do not keep the thread's handle, so that nobody waits for a write that blocks.
+        let _ = thread.spawn(move || {
+            requests.iter().for_each(|()| life.renew());
+            drop(running);
+        });
+        let renew = move || {
+            // Write on the caller's thread if our own could not be started.
+            if let Err(TrySendError::Disconnected(())) = sender.try_send(()) {
+                self.renew();
+            }
+        };
+        (renew, finished)
+    }
+
     /// Refreshes the file's timestamp, to record that the node is in the cluster at this moment.
-    pub(super) fn renew(&self) {
+    fn renew(&self) {
         if let Err(error) = File::create(&self.0) {
             log!(debug, path = %self.0.display(), %error, "a quick restart will not be detected");
         }
@@ -101,6 +158,27 @@ mod tests {
         file.set_modified(SystemTime::now() + Duration::from_secs(100))
             .unwrap();
         assert_eq!(life.wait(Duration::from_secs(10)), Duration::from_secs(10));
+    }
+
+    /// A program may exit right after its node has stopped, as `join --exit-when 1` does.
+    #[tokio::test]
+    async fn even_the_shortest_life_with_a_peer_is_recorded_when_it_ends() {
+        let folder = tempfile::tempdir().unwrap();
+        for (number, peers) in (0..100).zip([0, 1].into_iter().cycle()) {
+            let life = LastLife::new(folder.path(), &format!("a{number}@h").parse().unwrap());
+            let (life, count) = (life.unwrap(), watch::Sender::new(0));
+            let (alive, ended) = watch::channel(());
+            let end = async {
+                count.send_replace(peers);
+                drop(alive);
+            };
+            let begin = std::time::Instant::now();
+            tokio::join!(biased; life.clone().keep(count.subscribe(), ended), end);
+            // On a busy machine, the write may rightly come too late.
+            if begin.elapsed() < LAST_WRITE {
+                assert_eq!(life.0.exists(), peers > 0, "life {number}");
+            }
+        }
     }
 
     /// systemd gives a service with `DynamicUser=` a link, Kubernetes a folder of root's.

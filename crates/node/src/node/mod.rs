@@ -95,6 +95,8 @@ pub struct Node {
     /// Dropping it ends all tasks of the node.
     _alive: watch::Sender<()>,
     driver: JoinHandle<()>,
+    /// The task that keeps the state file up to date, if the node has one.
+    last_life: Option<JoinHandle<()>>,
 }
 
 impl Node {

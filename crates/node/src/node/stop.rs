@@ -107,7 +107,13 @@ impl Node {
             // panic of the driver: `drained` then times out.
             let _ = self.driver.await;
             self.epmd.stop().await;
-            drained.await && is_complete
+            is_complete &= drained.await;
+            // Wait for the last write of the state file, because the program may exit right after
+            // the stop. Ignore a timeout: the file then has the time of an earlier write.
+            if let Some(last_life) = self.last_life {
+                let _ = timeout(limit.saturating_sub(begin.elapsed()), last_life).await;
+            }
+            is_complete
         })
     }
 

@@ -18,7 +18,7 @@ use crate::discovery::{EMPTY_SECRET, Heartbeats, Origins, Prepared, Wanted, is_h
 use crate::dist::HandshakeError;
 use crate::epmd::{EpmdKeeper, EpmdMode, EpmdSettings};
 use crate::gossip::GossipSocket;
-use crate::node::last_life::{LastLife, RENEWAL};
+use crate::node::last_life::LastLife;
 use crate::node::start_error::StartError;
 use crate::node::{Node, NodeHandle};
 use crate::runtime::{
@@ -266,9 +266,7 @@ impl NodeBuilder {
             },
             is_supervised: self.parent.is_some(),
         });
-        if let Some(last_life) = last_life {
-            task::spawn(refresh_last_life(last_life, shared.count(), ended.clone()));
-        }
+        let last_life = last_life.map(|life| task::spawn(life.keep(shared.count(), ended.clone())));
         #[cfg(feature = "tls")]
         if let Some(tls) = self.tls {
             crate::node::certificates::start_reloading(tls, runtime.clone(), ended.clone());
@@ -286,6 +284,7 @@ impl NodeBuilder {
         };
         let node = Node {
             driver: task::spawn(driver.run(peer_events, ended)),
+            last_life,
             handle,
             functions,
             epmd,
@@ -339,30 +338,4 @@ async fn other_owner(runtime: &Runtime, epmd_port: u16, dist_port: u16) -> Optio
         Err(_) => false,
     };
     is_there.then_some(address)
-}
-
-/// Refreshes the timestamp of `last_life` while a peer lists us, and once more when we stop.
-async fn refresh_last_life(
-    last_life: LastLife,
-    mut count: watch::Receiver<usize>,
-    mut ended: watch::Receiver<()>,
-) {
-    let mut timer = tokio::time::interval(RENEWAL);
-    loop {
-        let before = *count.borrow_and_update();
-        tokio::select! {
-            _ = timer.tick() => {}
-            Ok(()) = count.changed() => {}
-            _ = ended.changed() => {
-                if before > 0 {
-                    last_life.renew();
-                }
-                return;
-            }
-        }
-        // Losing the last peer is the moment at which we left the cluster, so record that, too.
-        if before > 0 || *count.borrow() > 0 {
-            last_life.renew();
-        }
-    }
 }
