@@ -129,7 +129,7 @@ impl Settings {
             .optional(&table::TIMEOUT, resolve::seconds)?
             .map(Duration::from_secs_f64);
         let json = from.with_default(&table::JSON, resolve::switch)?;
-        let log = from.with_default(&table::LOG, resolve::log_filter)?;
+        let log = from.log()?;
         let log_format = from.with_default(&table::LOG_FORMAT, resolve::log_format)?;
         let settings = Settings {
             node,

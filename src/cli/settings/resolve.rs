@@ -2,11 +2,13 @@
 
 use std::ops::{Deref, DerefMut};
 
-use beamlink_node::settings::resolve;
+use beamlink_node::settings::origin::Origin;
 pub(crate) use beamlink_node::settings::resolve::{
     http_address, parsed, port, seconds, switch, time,
 };
+use beamlink_node::settings::{resolve, table};
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::filter::LevelFilter;
 
 use super::error::SettingsError;
 use super::flags::Flags;
@@ -22,6 +24,28 @@ impl<'a> Resolver<'a> {
     ) -> Result<Resolver<'a>, SettingsError> {
         let sources = sources(flags, surroundings)?;
         Ok(Resolver(resolve::Resolver::new(sources)))
+    }
+
+    /// Returns the log filter of `join` and `epmd`.
+    ///
+    /// A `RUST_LOG` without a level of its own gets `info,` before it. It is often meant for another
+    /// program, and would turn off all our messages.
+    pub(super) fn log(&mut self) -> Result<String, SettingsError> {
+        let mut filter = self.with_default(&table::LOG, log_filter)?;
+        // Exclude an empty directive, which `LevelFilter` would take for `error`.
+        let is_level = |part: &str| !part.is_empty() && part.parse::<LevelFilter>().is_ok();
+        if let Some(
+            origin @ (Origin::Env("RUST_LOG")
+            | Origin::EnvFile {
+                name: "RUST_LOG", ..
+            }),
+        ) = self.report.origin(&table::LOG)
+            && !filter.split(',').any(is_level)
+        {
+            filter.insert_str(0, "info,");
+            self.report.note(&table::LOG, &filter, origin);
+        }
+        Ok(filter)
     }
 }
 

@@ -417,6 +417,38 @@ fn the_name_of_a_release_is_not_ours() {
     assert_eq!(name.as_str(), "zz_maint_beamlink@node7");
 }
 
+/// The `RUST_LOG` of another program once turned off all messages of `join`.
+#[test]
+fn only_a_rust_log_without_a_level_gets_info() {
+    for (filter, has_level) in [
+        ("pricing=debug", false),
+        ("pricing", false),
+        ("hyper=off,", false),
+        ("beamlink=warn,[request{id=1}]=trace", false),
+        ("off", true),
+        ("WARN", true),
+        ("pricing=debug,2", true),
+    ] {
+        let prefix = if has_level { "" } else { "info," };
+        for (name, expected) in [("RUST_LOG", prefix), ("BEAMLINK_LOG", "")] {
+            let in_file = with_cookie().file("env", &format!("{name}={filter}\n"));
+            let in_environment = with_cookie().env(name, filter);
+            for settings in [in_file.join("--env-file {env}"), in_environment.join("")] {
+                assert_eq!(
+                    settings.unwrap().log,
+                    format!("{expected}{filter}"),
+                    "{name}"
+                );
+            }
+        }
+    }
+    let machine = with_cookie().env("RUST_LOG", "pricing=debug");
+    assert_eq!(
+        machine.join("--log beamlink=warn").unwrap().log,
+        "beamlink=warn"
+    );
+}
+
 #[test]
 fn switches_can_be_turned_off_again() {
     let machine = with_cookie()

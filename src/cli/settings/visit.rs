@@ -187,7 +187,7 @@ impl ServeEpmd {
         Ok(ServeEpmd {
             port: from.with_default(&table::EPMD_PORT, resolve::port)?,
             addresses: from.epmd_addresses()?,
-            log: from.with_default(&table::LOG, resolve::log_filter)?,
+            log: from.log()?,
         })
     }
 }
