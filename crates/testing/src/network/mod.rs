@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use beamlink_wire::epmd::NodeEntry;
 use beamlink_wire::lock::Lock;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
@@ -39,6 +39,8 @@ struct State {
     hosts: BTreeMap<String, Host>,
     /// Where EPMD listens.
     sockets: BTreeSet<(Ipv4Addr, u16)>,
+    /// For each host, a socket that keeps its port of EPMD free on all addresses. None listens.
+    reserved: Vec<TcpSocket>,
     /// The registered nodes with their hosts, by address and name.
     nodes: BTreeMap<(Ipv4Addr, String), (String, NodeEntry)>,
     /// The port of each relay, by the two hosts and the port that it leads to.
@@ -72,7 +74,12 @@ impl Network {
 
     /// Adds a host unless it exists, and returns its port of EPMD.
     pub(crate) fn host(&self, name: &str, address: Ipv4Addr) -> io::Result<u16> {
-        let State { hosts, sockets, .. } = &mut *self.state();
+        let State {
+            hosts,
+            sockets,
+            reserved,
+            ..
+        } = &mut *self.state();
         if let Some(host) = hosts.get(name) {
             return Ok(host.epmd_port);
         }
@@ -82,10 +89,18 @@ impl Network {
                 epmd::serve(network.clone(), name.clone(), address, client)
             })
         };
+        // Choose a port that is free on all addresses, and keep it bound. A later host may need it
+        // on an address where another test would otherwise have taken it. `SO_REUSEADDR` lets our
+        // listeners bind the same port.
+        let socket = TcpSocket::new_v4()?;
+        socket.set_reuseaddr(true)?;
+        socket.bind((Ipv4Addr::UNSPECIFIED, 0).into())?;
+        let epmd_port = socket.local_addr()?.port();
+        reserved.push(socket);
         // Serve this host's EPMD port on 127.0.0.1, where its node registers. A node looks a peer
         // up at the peer's address, so the loop below also serves each host's port on the addresses
         // of the other hosts.
-        let epmd_port = serve(name, Ipv4Addr::LOCALHOST, 0)?;
+        serve(name, Ipv4Addr::LOCALHOST, epmd_port)?;
         sockets.insert((Ipv4Addr::LOCALHOST, epmd_port));
         let new = Host {
             name: name.to_owned(),
@@ -164,5 +179,28 @@ impl Network {
             }
         });
         Ok(port)
+    }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+
+    /// One start in a hundred once failed, because another test had the port on 127.0.0.2.
+    #[test]
+    fn the_port_of_epmd_is_free_on_the_addresses_of_later_hosts() {
+        let second = Ipv4Addr::new(127, 0, 0, 2);
+        let take_port = || std::net::TcpListener::bind((second, 0)).unwrap();
+        for _ in 0..200 {
+            let mut tokio = tokio::runtime::Builder::new_current_thread();
+            let tokio = tokio.enable_io().build().unwrap();
+            let network = Network::new(tokio.handle().clone());
+            let _before = Vec::from_iter(std::iter::repeat_with(take_port).take(200));
+            let port = network.host("a", Ipv4Addr::LOCALHOST).unwrap();
+            let _after = Vec::from_iter(std::iter::repeat_with(take_port).take(200));
+            network.host("b", second).unwrap();
+            let elsewhere = std::net::TcpStream::connect((Ipv4Addr::new(127, 0, 0, 3), port));
+            assert!(elsewhere.is_err(), "it listens on all addresses");
+        }
     }
 }
