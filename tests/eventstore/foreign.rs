@@ -35,7 +35,10 @@ fn is_neither_exported_nor_repaired(ground: &mut OpenStore) {
     let file = directory.path().join("file");
     std::fs::remove_file(&file).unwrap();
     for said in exports(17, ground) {
-        assert!(said.contains("has loaded ExESDB"), "{said}");
+        assert!(
+            said.contains("has loaded the application ex_esdb"),
+            "{said}"
+        );
     }
     assert_eq!(ground.run(Store::names(&ground.node)).unwrap(), ["reg_gh"]);
     let store = ground.run(Store::open(&ground.node, "reg_gh")).unwrap();

@@ -848,7 +848,7 @@ codes! {
             stays, and of equal ones a side with events. If the sides are not connected, repair \
             the network after the exports. If two sides have different events in one stream, the \
             import keeps both: see docs/BACKUP.md. The same code reports a rescue that has not \
-            finished.",
+            finished. For a store that is not ExESDB's, use its application's tools instead.",
     }
     DiskFull = "disk-full", ExEsdb, Fault {
         title: "The disk of a store is full",
@@ -876,7 +876,7 @@ codes! {
         ),
         more: "A node that stops deletes its replica. An append that timed out may be stored once \
             the majority is back. Do not pause longer between the starts: see docs/EXESDB.md, \
-            section 6.",
+            section 6. For a store that is not ExESDB's, use its application's tools instead.",
     }
     MemberDown = "member-down", ExEsdb, Fault {
         title: "A store member does not answer",
@@ -889,7 +889,7 @@ codes! {
             ". Only if it is gone for good, remove it with the command that the doctor prints",
         ),
         more: "A node counts as a member until it is removed, and may still be named as the \
-            leader.",
+            leader. For a store that is not ExESDB's, use its application's tools instead.",
     }
     StoreStopped = "store-stopped", ExEsdb, Fault {
         title: "A store is stopped on a node",
@@ -900,7 +900,8 @@ codes! {
         more: "A node that had left the store must still join it, and a full disk can damage a \
             replica. If the node still has a gateway worker, this is a fault even after it has \
             left the store, because the worker tells clients that streams are empty. In a node's \
-            first 30 s, this is `store-starting`.",
+            first 30 s, this is `store-starting`. For a store that is not ExESDB's, use its \
+            application's tools instead.",
     }
     MembersDiffer = "members-differ", ExEsdb, Fault {
         title: "Nodes disagree about a store's members",

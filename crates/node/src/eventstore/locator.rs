@@ -278,11 +278,11 @@ impl Locator {
         answer.map_or(Ok(()), |answer| answer.check_writing(node))
     }
 
-    /// Fails if the last survey has shown that the store belongs to another application than
+    /// Fails if the last survey has shown that the store belongs to an application other than
     /// ExESDB. An export would lack its data, and still look complete.
     pub(super) fn check_exporting(&self) -> Result<(), StoreError> {
-        const REASON: &str = "no node that runs it has loaded ExESDB, so an export would lack its \
-            data. Use the tools of the store's application";
+        const REASON: &str = "no node that runs it has loaded the application ex_esdb, so an \
+            export would lack its data (use the tools of the store's application)";
         let (store, state) = (self.store.as_str(), self.state.lock().unpoisoned());
         let mut answers = state.answers.iter();
         let replicas = state.answers.values().map(|answer| &answer.replicas);

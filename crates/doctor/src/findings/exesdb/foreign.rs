@@ -1,4 +1,4 @@
-//! The stores of khepri that belong to another application than ExESDB, such as RabbitMQ.
+//! The stores of khepri that belong to an application other than ExESDB, such as RabbitMQ.
 //!
 //! A split or a lost quorum is a fault there, too. But ExESDB's repairs would delete a replica
 //! without saving its data, because an export has only events and snapshots.
@@ -21,21 +21,27 @@ pub(super) fn is_foreign(store: &str, services: &BTreeMap<NodeName, Services>) -
 
 /// Returns whether `finding` is about a foreign store.
 pub(crate) fn is_of_foreign_store(finding: &Finding) -> bool {
-    finding.remedy == REMEDY
+    finding.remedy.ends_with(REMEDY)
 }
 
 /// Returns `finding` without its commands, and without the claims that are true only of ExESDB.
 pub(super) fn without_repairs(mut finding: Finding) -> Finding {
     let is_command = |value: &str| value.starts_with("beamlink ");
     finding.evidence.retain(|(_, value)| !is_command(value));
-    let means = match finding.code {
-        Code::SplitBrain => "each side accepts its own writes",
-        Code::NoQuorum => {
-            "writes through these nodes wait. Members that do not answer may be down, or may run \
-             behind a partition"
-        }
-        Code::StoreStarting => "the store may be one replica short",
-        code => code.means(),
+    finding.means = match finding.code {
+        Code::SplitBrain => "each side accepts its own writes".to_owned(),
+        Code::StoreStarting => "the store may be one replica short".to_owned(),
+        // The other meanings are true of any store, apart from ExESDB's words for writes and data.
+        _ => finding
+            .means
+            .replace("appends", "writes")
+            .replace("events", "data"),
     };
-    finding.means(means).remedy(REMEDY)
+    match finding.code {
+        // These states usually pass by themselves.
+        Code::StoreStarting | Code::NoLeader | Code::MembersDiffer => finding.remedy(format!(
+            "run the doctor again in a minute. If the finding stays, {REMEDY}"
+        )),
+        _ => finding.remedy(REMEDY),
+    }
 }

@@ -225,7 +225,7 @@ fn of_stores(
     found
 }
 
-/// Returns the findings about `stores`, which belong to other applications than ExESDB.
+/// Returns the findings about `stores`, which belong to applications other than ExESDB.
 fn of_foreign_stores(
     stores: &BTreeMap<&str, Judgement>,
     all: &[Examined],
@@ -254,7 +254,8 @@ fn name_single_nodes(split: &mut Finding, store: &str, services: &BTreeMap<NodeN
         listed(&single)
     );
     split.remedy += ". Only after this rescue, set EX_ESDB_DB_TYPE=cluster on all nodes with the \
-        store, by section 6 of docs/EXESDB.md, because a restart deletes the replica";
+        store. That needs a restart, which deletes the replica, so follow section 6 of \
+        docs/EXESDB.md";
 }
 
 /// Returns whether `node` is about to replace its replica, because it has come back from a crash as

@@ -19,8 +19,8 @@ pub(super) async fn export<W: Write + Send + 'static>(
     mut output: W,
     progress: impl Fn(u64, Option<u64>),
 ) -> Result<(W, Counts), BackupError> {
-    // Check before the listing, which waits for a leader. Check again after it, because it may be
-    // the first request to find a node that runs the store.
+    // Check before the listing, which waits for a leader. Check again afterwards, because the
+    // listing may be the first request to find a node that runs the store.
     store.shared.locator.check_exporting()?;
     let Listing { streams, snapshots } = requests::list(store).await?;
     store.shared.locator.check_exporting()?;

@@ -520,9 +520,10 @@ fn a_foreign_store_has_the_same_findings_without_the_repairs_of_exesdb() {
             foreign.iter().map(verdict).eq(own.iter().map(verdict)),
             "{views}"
         );
-        for finding in foreign {
+        for (finding, own) in foreign.into_iter().zip(own) {
+            assert!(finding.code != Code::NoLeader || finding.means == own.means);
             let text = finding.to_string();
-            assert!(finding.remedy.starts_with("use the tools"), "{text}");
+            assert!(finding.remedy.contains("use the tools"), "{text}");
             for claim in [
                 "`",
                 ": beamlink ",
