@@ -798,9 +798,9 @@ codes! {
         title: "Mnesia is split",
         means: "each side keeps its own changes, even after the nodes reconnect",
         remedy: "decide which side keeps its changes. Stop Mnesia on all other nodes. Only then \
-            start it on all of them, without waiting for each (RabbitMQ: `rabbitmqctl stop_app` \
-            and `start_app`; ejabberd: stop and start the nodes). A table that only those nodes \
-            hold in memory is lost",
+            start it on all of those nodes, without waiting for each (RabbitMQ: `rabbitmqctl \
+            stop_app` and `start_app`; ejabberd: stop and start the nodes). A table that only \
+            those nodes hold in memory is lost",
         more: "Connect the nodes first. The doctor compares Mnesia's `db_nodes` and \
             `running_db_nodes`. Mnesia never merges tables: a restarted node copies those of any \
             running side. RabbitMQ restarts a side by itself if `cluster_partition_handling` is \
@@ -839,7 +839,7 @@ codes! {
             node that is alone on its side also does so when any visible node arrives",
         remedy: concat!(
             fix_and_stop_writes!(),
-            ", and start no node. In a directory for this cluster alone, run the commands that the \
+            ". Start no node. In a directory for this cluster alone, run the commands that the \
              doctor prints in their order, until one fails. Then run the doctor again there, and \
              follow it. Keep the files: until the import, they are the only copy of the deleted \
              replicas",

@@ -52,7 +52,7 @@ macro_rules! release_node {
 }
 pub(crate) use release_node;
 
-/// The variable that sets a node's name. `add_precautions` assumes that a remedy which mentions it
+/// The variable that sets a node's name. `restarts.rs` assumes that a remedy which mentions it
 /// needs a restart, and warns that an ExESDB node deletes its replica when it stops.
 pub(crate) const RELEASE_NODE: &str = release_node!();
 
@@ -64,19 +64,19 @@ macro_rules! erl_aflags {
 }
 pub(crate) use erl_aflags;
 
-/// The variable that sets a node's flags. `add_precautions` treats it like [`RELEASE_NODE`].
+/// The variable that sets a node's flags. `restarts.rs` treats it like [`RELEASE_NODE`].
 pub(crate) const ERL_AFLAGS: &str = erl_aflags!();
 
-/// Advises another name for a node. `add_precautions` treats it like [`RELEASE_NODE`].
+/// Advises another name for a node. `restarts.rs` treats it like [`RELEASE_NODE`].
 pub(crate) const START_THAT_NODE_AS: &str = "start that node as";
 
-/// Advises another setting for all nodes. `add_precautions` treats it like [`RELEASE_NODE`].
+/// Advises another setting for all nodes. `restarts.rs` treats it like [`RELEASE_NODE`].
 pub(crate) const GIVE_ALL_NODES: &str = "give all nodes";
 
-/// Advises other flags for all nodes. `add_precautions` treats it like [`RELEASE_NODE`].
+/// Advises other flags for all nodes. `restarts.rs` treats it like [`RELEASE_NODE`].
 pub(crate) const START_ALL_NODES: &str = "start all nodes";
 
-/// Says when a setting takes effect. `add_precautions` treats it like [`RELEASE_NODE`].
+/// Says when a setting takes effect. `restarts.rs` treats it like [`RELEASE_NODE`].
 pub(crate) const NEXT_START: &str = "next start";
 
 /// Expands to the text of [`STOP_WRITES`].

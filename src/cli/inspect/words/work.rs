@@ -194,7 +194,7 @@ impl Here<'_> {
         let apart = apart.join(", ");
         let seen = format!("the node is connected to {apart}, but Mnesia runs apart there");
         let remedy = format!(
-            "connect the nodes, and {}. {} shows the sides",
+            "connect the nodes that are still apart, and {}. {} shows the sides",
             Code::MnesiaSplit.remedy(),
             self.command("doctor", "")
         );

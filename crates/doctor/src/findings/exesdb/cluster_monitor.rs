@@ -57,15 +57,14 @@ pub(super) fn stop_writes(all: &[Examined], services: &BTreeMap<NodeName, Servic
         all.iter()
             .filter(|node| node.facts.is_none() && !node.is_guest()),
     );
-    // Use only nodes that have answered as the target of a command. A silent node may have the
-    // defect too, so a node that lists it counts as one that needs the command.
+    // Also send the command to a fixed node if it lists a node that has not answered us. That node
+    // may have the defect, and `--all` tries to reach it.
     let needs_command = |node: &&Examined| {
         let is_exesdb =
             node.facts.as_ref().is_some_and(Facts::runs_exesdb) || node.has_exesdb(services);
         is_exesdb && (!is_fixed(node) || silent.iter().any(|other| node.lists(&other.node)))
     };
-    // A command fixes its target and the nodes which that lists, so those need no command of their
-    // own.
+    // Skip a node that an earlier target lists, because `--all` fixes the listed nodes, too.
     let mut targets: Vec<&Examined> = Vec::new();
     for node in all.iter().filter(needs_command) {
         if !targets.iter().any(|target| target.lists(&node.node)) {

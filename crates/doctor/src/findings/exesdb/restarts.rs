@@ -1,8 +1,8 @@
 //! Adds a warning to each remedy that needs the restart of a running ExESDB node.
 //!
-//! No remedy restarts such a node, but some settings take effect only at its next start. A node
-//! deletes its replica when it stops, so restarts that overlap erase the store. With one or two
-//! members, a single restart can do that.
+//! These remedies change a setting that takes effect only at the node's next start. A node deletes
+//! its replica when it stops, so restarts that overlap erase the store. With one or two members, a
+//! single restart can do that.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -135,7 +135,8 @@ fn advice(
         return Some(format!("and {CANNOT_EXPORT}"));
     }
     // Advise no export beside a split store or a lost quorum, because an ordinary one would fail or
-    // save only one side. Look at the stores too, because a partition hides `no-quorum`.
+    // save only one side. Look at the faults of the stores, not only at the findings. A report
+    // about a partition has no separate finding `no-quorum`.
     let mut stores = judgements(all, services);
     stores.retain(|store, _| !is_foreign(store, services));
     let faults = || stores.values().flat_map(|store| &store.faults);
@@ -159,14 +160,21 @@ fn advice(
         // With so few members, one restart can erase the store, so the export must have every
         // event.
         ..=2 => format!(
-            "so {}. Keep the writes off across the restart. Export first",
+            "so {}. Keep the writes off across the restart. Then export",
             cluster_monitor::stop_writes(all, services)
         ),
         _ => "so export first".to_owned(),
     };
+    // While a member is missing, the first restart can already cost the quorum. So permit only the
+    // restart of that member.
+    let is_missing = |fault| matches!(fault, &StoreFault::MemberDown(_) | &StoreFault::Stopped(_));
+    let spared = match faults().any(is_missing) {
+        true => "working member",
+        false => "other node",
+    };
     let (wait, source) = (commands::wait(node, members.len()), quoted(source.as_str()));
     Some(format!(
-        "{first} (`beamlink events export FILE --node {source}`), and stop no other node until \
+        "{first} (`beamlink events export FILE --node {source}`), and stop no {spared} until \
          `{wait}` succeeds. Afterwards run `beamlink events compare FILE --node {source}`, and if \
          events are missing, `beamlink events import FILE --keep-both --node {source}`"
     ))

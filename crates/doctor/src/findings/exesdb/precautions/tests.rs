@@ -418,7 +418,7 @@ fn folding_hides_no_precaution_and_no_condition() {
     let warnings = [
         "if this is another cluster",
         "first save the events",
-        "xport first",
+        "events export FILE",
         "restart no node",
     ];
     let mut folded = 0;

@@ -426,6 +426,19 @@ fn the_warning_about_a_restart_fits_the_state_of_the_store() {
     }
 }
 
+/// After one member had crashed, the restart of a second one cost the quorum.
+#[test]
+fn no_working_member_is_restarted_while_another_is_missing() {
+    for (views, advice) in [
+        ("a:abc:a b:abc:a c:abc:a", "stop no other node until"),
+        ("a:abc:a b:abc:a", "stop no working member until"),
+        ("a:abc:a b:abc:a c:-", "stop no working member until"),
+    ] {
+        let remedy = remedy_with_defect(cluster(views), Code::ClusterMonitorCrashes);
+        assert!(remedy.contains(advice), "{views}: {remedy}");
+    }
+}
+
 /// Writers that left nodes with the defect once erased both sides before the exports.
 #[test]
 fn a_rescue_first_fixes_one_node_of_each_part() {
