@@ -13,7 +13,9 @@ use super::stores::{has_exports, judgements};
 use super::version::{self, CANNOT_EXPORT};
 use super::{cluster_monitor, commands};
 use crate::NodeName;
-use crate::cluster::exesdb::store::StoreFault;
+use crate::cluster::exesdb::store::StoreFault::{
+    MemberDown, NoQuorum, Outside, Split, Stopped, WorkerWithoutStore,
+};
 use crate::code::Code;
 use crate::finding::Finding;
 use crate::phrases::{
@@ -140,7 +142,7 @@ fn advice(
     let mut stores = judgements(all, services);
     stores.retain(|store, _| !is_foreign(store, services));
     let faults = || stores.values().flat_map(|store| &store.faults);
-    let is_split = |fault| matches!(fault, &StoreFault::Split(_) | &StoreFault::Outside(_));
+    let is_split = |fault| matches!(fault, &Split(_) | &Outside(_));
     let is_rescue = |finding: &Finding| {
         finding.code == Code::SplitBrain && !is_of_foreign_store(finding) || has_exports(finding)
     };
@@ -149,7 +151,7 @@ fn advice(
             "so {RESTART_NO_NODE} until the split store is repaired"
         ));
     }
-    if faults().any(|fault| matches!(fault, StoreFault::NoQuorum { .. })) {
+    if faults().any(|fault| matches!(fault, NoQuorum { .. })) {
         return Some(format!(
             "so {RESTART_NO_NODE} until the store has a quorum again"
         ));
@@ -167,7 +169,7 @@ fn advice(
     };
     // While a member is missing, the first restart can already cost the quorum. So permit only the
     // restart of that member.
-    let is_missing = |fault| matches!(fault, &StoreFault::MemberDown(_) | &StoreFault::Stopped(_));
+    let is_missing = |fault| matches!(fault, &MemberDown(_) | &Stopped(_) | &WorkerWithoutStore(_));
     let spared = match faults().any(is_missing) {
         true => "working member",
         false => "other node",
