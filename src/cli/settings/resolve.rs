@@ -28,7 +28,7 @@ impl<'a> Resolver<'a> {
 
     /// Returns the log filter of `join` and `epmd`.
     ///
-    /// A `RUST_LOG` without a level of its own gets `info,` before it. It is often meant for
+    /// A `RUST_LOG` without a general level gets `info,` before it. It is often meant for
     /// another program, and would turn off all our messages.
     pub(super) fn log(&mut self) -> Result<String, SettingsError> {
         let mut filter = self.with_default(&table::LOG, log_filter)?;

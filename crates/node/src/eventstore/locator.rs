@@ -378,7 +378,7 @@ impl Locator {
                 locator.search_if_replaced(&node).await;
                 *recheck = Some(Instant::now());
             }));
-            // Ignore a failed task. The last survey then still names the old leader.
+            // Ignore a failed task. The last survey still names the old leader, so the read waits on.
             let _ = round.await;
         }
         let found = self.state.lock().unpoisoned().known.leader();
@@ -401,7 +401,7 @@ impl Locator {
         }
         let is_old = |known: &mut Leader| known.node == *node;
         self.state.lock().unpoisoned().leader.take_if(is_old);
-        // Ignore the result, because each read looks it up in the last survey.
+        // Ignore the result, because each read looks the leader up in the last survey.
         let _ = self.known_or_found_leader().await;
     }
 

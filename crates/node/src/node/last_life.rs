@@ -63,7 +63,7 @@ impl LastLife {
 
     /// Refreshes the file's timestamp while the `count` of peers is above 0, and once more when
     /// `ended` closes. It then waits for that last write, but no longer than [`LAST_WRITE`].
-    pub(super) async fn keep(
+    pub(super) async fn keep_renewing(
         self,
         mut count: watch::Receiver<usize>,
         mut ended: watch::Receiver<()>,
@@ -92,8 +92,7 @@ impl LastLife {
     /// Returns a function that requests a write, and a channel that closes when the thread exits.
     /// The thread exits once that function is dropped and the last write is done.
     fn start_thread(self) -> (impl Fn(), oneshot::Receiver<()>) {
-        // Keep at most one request waiting. Its write records the time at which it happens, so it
-        // serves the later requests, too.
+        // Keep at most one request waiting. A write records the current time, so that is enough.
         let (sender, requests) = sync_channel(1);
         let (life, (running, finished)) = (self.clone(), oneshot::channel::<()>());
         let thread = std::thread::Builder::new().name("beamlink-state".to_owned());
@@ -162,7 +161,7 @@ mod tests {
 
     /// A program may exit right after its node has stopped, as `join --exit-when 1` does.
     #[tokio::test]
-    async fn even_the_shortest_life_with_a_peer_is_recorded_when_it_ends() {
+    async fn a_node_that_stops_with_a_peer_waits_for_the_last_write() {
         let folder = tempfile::tempdir().unwrap();
         for (number, peers) in (0..100).zip([0, 1].into_iter().cycle()) {
             let life = LastLife::new(folder.path(), &format!("a{number}@h").parse().unwrap());
@@ -173,10 +172,10 @@ mod tests {
                 drop(alive);
             };
             let begin = std::time::Instant::now();
-            tokio::join!(biased; life.clone().keep(count.subscribe(), ended), end);
-            // On a busy machine, the write may rightly come too late.
+            tokio::join!(biased; life.clone().keep_renewing(count.subscribe(), ended), end);
+            // Skip the check if the wait for the write has timed out, as it may on a busy machine.
             if begin.elapsed() < LAST_WRITE {
-                assert_eq!(life.0.exists(), peers > 0, "life {number}");
+                assert_eq!(life.0.exists(), peers > 0, "run {number}");
             }
         }
     }

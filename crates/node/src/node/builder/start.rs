@@ -266,7 +266,8 @@ impl NodeBuilder {
             },
             is_supervised: self.parent.is_some(),
         });
-        let last_life = last_life.map(|life| task::spawn(life.keep(shared.count(), ended.clone())));
+        let last_life =
+            last_life.map(|life| task::spawn(life.keep_renewing(shared.count(), ended.clone())));
         #[cfg(feature = "tls")]
         if let Some(tls) = self.tls {
             crate::node::certificates::start_reloading(tls, runtime.clone(), ended.clone());
