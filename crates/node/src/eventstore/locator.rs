@@ -378,7 +378,8 @@ impl Locator {
                 locator.search_if_replaced(&node).await;
                 *recheck = Some(Instant::now());
             }));
-            // Ignore a failed task. The last survey still names the old leader, so the read waits on.
+            // Ignore a failed task. The last survey still names the old leader, so the read
+            // keeps waiting.
             let _ = round.await;
         }
         let found = self.state.lock().unpoisoned().known.leader();
