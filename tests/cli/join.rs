@@ -21,6 +21,10 @@ pub(crate) struct Join {
 impl Join {
     /// `name` takes connections on `port`; it has no EPMD and, unless told, no gossip.
     pub(crate) fn start(name: &str, port: u16, words: &[&str]) -> Join {
+        Join::start_with(name, port, words, &[])
+    }
+
+    fn start_with(name: &str, port: u16, words: &[&str], variables: &[(&str, &str)]) -> Join {
         let mut child = Command::new(env!("CARGO_BIN_EXE_beamlink"))
             .args(["join", "--json", "--epmd", "none", "--name", name])
             .args(["--dist-port", &port.to_string()])
@@ -28,6 +32,7 @@ impl Join {
             .env_clear()
             .env("BEAMLINK_STATE_DIR", "none")
             .env("BEAMLINK_COOKIE", "monster_cookie")
+            .envs(variables.iter().copied())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn_guarded()
@@ -473,11 +478,12 @@ fn a_state_file_that_blocks_holds_up_neither_the_node_nor_its_stop() {
     mkfifo.arg(folder.path().join("a@127.0.0.1.alive"));
     assert!(mkfifo.status().unwrap().success());
     let (port, directory) = (tcp_and_udp(), folder.path().to_str().unwrap());
-    let guest = Join::start(
-        "a@127.0.0.1",
-        port,
-        &["--no-gossip", "--state-dir", directory],
-    );
+    // Give tokio one thread, because a second one often hides that the first is blocked.
+    let variables = [
+        ("BEAMLINK_STATE_DIR", directory),
+        ("TOKIO_WORKER_THREADS", "1"),
+    ];
+    let guest = Join::start_with("a@127.0.0.1", port, &["--no-gossip"], &variables);
     guest.wait("ready");
     let peer = format!("a@127.0.0.1={port}");
     // Each arrival and each departure asks for a write. The guest must keep answering after them.
