@@ -65,5 +65,5 @@ fn is_neither_exported_nor_repaired(ground: &mut OpenStore) {
         said.contains("member-down") && said.contains("use the tools"),
         "{said}"
     );
-    assert!(!said.contains("beamlink rpc"), "{said}");
+    assert!(!said.contains("remove_member"), "{said}");
 }

@@ -909,7 +909,8 @@ codes! {
         remedy: "run the doctor again, because a change of the members takes a moment. If the \
             finding stays, read the node's log for the reason why it does not follow the leader",
         more: "The doctor compares what `ra:members/2` says on each node. For a node that is \
-            outside the store, it prints the commands that save its events and let it join.",
+            outside the store, it prints the commands that save its events and let it join. \
+            For a store that is not ExESDB's, use its application's tools instead.",
     }
     NoLeader = "no-leader", ExEsdb, Fault {
         title: "A store has no leader",

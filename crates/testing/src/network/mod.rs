@@ -39,7 +39,7 @@ struct State {
     hosts: BTreeMap<String, Host>,
     /// Where EPMD listens.
     sockets: BTreeSet<(Ipv4Addr, u16)>,
-    /// For each host, a socket that reserves its port of EPMD on all addresses. It does not listen.
+    /// The sockets that reserve each host's EPMD port on all addresses. They do not listen.
     reserved: Vec<TcpSocket>,
     /// The registered nodes with their hosts, by address and name.
     nodes: BTreeMap<(Ipv4Addr, String), (String, NodeEntry)>,

@@ -13,9 +13,8 @@ use super::stores::{has_exports, judgements};
 use super::version::{self, CANNOT_EXPORT};
 use super::{cluster_monitor, commands};
 use crate::NodeName;
-use crate::cluster::exesdb::store::StoreFault::{
-    MemberDown, NoQuorum, Outside, Split, Stopped, WorkerWithoutStore,
-};
+use crate::cluster::exesdb::store::Judgement;
+use crate::cluster::exesdb::store::StoreFault::{NoQuorum, Outside, Split};
 use crate::code::Code;
 use crate::finding::Finding;
 use crate::phrases::{
@@ -162,22 +161,24 @@ fn advice(
         // With so few members, one restart can erase the store, so the export must have every
         // event.
         ..=2 => format!(
-            "so {}. Keep the writes off across the restart. Then export",
+            "so {}. Keep the writes off across the restart. Before the restart, export",
             cluster_monitor::stop_writes(all, services)
         ),
         _ => "so export first".to_owned(),
     };
-    // While a member is missing, the first restart can already cost the quorum. So permit only the
-    // restart of that member.
-    let is_missing = |fault| matches!(fault, &MemberDown(_) | &Stopped(_) | &WorkerWithoutStore(_));
-    let spared = match faults().any(is_missing) {
-        true => "working member",
-        false => "other node",
+    // While a member is down, stopped or cut off, even the first restart can cost the quorum.
+    let lacks_member = |store: &Judgement| {
+        let main = store.sides.first();
+        main.is_some_and(|side| side.nodes.len() < store.members().len())
+    };
+    let before = match stores.values().any(lacks_member) {
+        true => ". Stop no working member until all members work. Then restart one node",
+        false => "",
     };
     let (wait, source) = (commands::wait(node, members.len()), quoted(source.as_str()));
     Some(format!(
-        "{first} (`beamlink events export FILE --node {source}`), and stop no {spared} until \
-         `{wait}` succeeds. Afterwards run `beamlink events compare FILE --node {source}`, and if \
-         events are missing, `beamlink events import FILE --keep-both --node {source}`"
+        "{first} (`beamlink events export FILE --node {source}`){before}, and stop no other node \
+         until `{wait}` succeeds. Afterwards run `beamlink events compare FILE --node {source}`, \
+         and if events are missing, `beamlink events import FILE --keep-both --node {source}`"
     ))
 }

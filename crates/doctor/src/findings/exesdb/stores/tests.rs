@@ -429,13 +429,26 @@ fn the_warning_about_a_restart_fits_the_state_of_the_store() {
 /// After one member had crashed, the restart of a second one cost the quorum.
 #[test]
 fn no_working_member_is_restarted_while_another_is_missing() {
-    for (views, advice) in [
-        ("a:abc:a b:abc:a c:abc:a", "stop no other node until"),
-        ("a:abc:a b:abc:a", "stop no working member until"),
-        ("a:abc:a b:abc:a c:-", "stop no working member until"),
+    let whole = || cluster("a:abc:a b:abc:a c:abc:a");
+    let mut partitioned = whole();
+    for node in &mut partitioned.nodes {
+        let is_apart = node.node == name('c');
+        let listed = &mut node.facts.as_mut().unwrap().nodes;
+        listed.retain(|other| !is_apart && *other != name('c'));
+    }
+    for (survey, is_missing) in [
+        (whole(), false),
+        (cluster("a:abc:a b:abc:a"), true),
+        (cluster("a:abc:a b:abc:a c:-"), true),
+        (partitioned, true),
     ] {
-        let remedy = remedy_with_defect(cluster(views), Code::ClusterMonitorCrashes);
-        assert!(remedy.contains(advice), "{views}: {remedy}");
+        let remedy = remedy_with_defect(survey, Code::ClusterMonitorCrashes);
+        assert_eq!(
+            remedy.contains("Stop no working member"),
+            is_missing,
+            "{remedy}"
+        );
+        assert!(remedy.contains("stop no other node until"), "{remedy}");
     }
 }
 
