@@ -31,8 +31,7 @@ pub(super) fn without_repairs(mut finding: Finding) -> Finding {
     finding.means = match finding.code {
         Code::SplitBrain => "each side accepts its own writes".to_owned(),
         Code::StoreStarting => "the store may be one replica short".to_owned(),
-        // The other meanings that can occur here are true of any store, apart from ExESDB's words
-        // for writes and data.
+        // For the other codes, `means` fits any store once ExESDB's words are replaced.
         _ => finding
             .means
             .replace("appends", "writes")
