@@ -4,6 +4,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
+use std::time::UNIX_EPOCH;
 
 use interop::{Bridge, Namespace, Otp, Program};
 
@@ -465,6 +466,64 @@ fn a_listed_name_means_what_it_means_on_the_host_of_its_node() {
             let gone = ["rpc", "app", "--erlang", "timer:sleep(200)."];
             expect(&mut run(web2, BINARY, &gone), 0, "ok");
         }
+    });
+}
+
+/// Starts the node `name` with the given creation, which must be above the clock's seconds. EPMD
+/// takes a name's first creation from the clock, and adds one at each further registration.
+fn with_creation(host: &Namespace, name: &str, creation: u64) -> Program {
+    let code = format!(
+        "(fun Start() -> net_kernel:stop(), net_kernel:start(['{name}', longnames]), \
+            erlang:system_info(creation) =:= {creation} orelse Start() end)()"
+    );
+    start(host, &format!("erl -setcookie {COOKIE}"), &code)
+}
+
+/// Nodes that start in the same second on two hosts have the same creation.
+#[test]
+#[ignore = "system"]
+fn a_namesake_with_the_same_creation_is_not_taken_for_the_listed_node() {
+    on_hosts(|web1, web2| {
+        web1.set_hosts(&format!("{HOSTS}172.20.0.2 db.test\n"));
+        web2.set_hosts(&format!("{HOSTS}172.20.0.3 db.test\n"));
+        let _app = erl(web2, "-name app@web2.prod.test");
+        let _epmd = erl(web1, "-name other@web1.prod.test");
+        let _pairs = ["near@127.0.0.1", "db@db.test"].map(|name| {
+            let creation = (UNIX_EPOCH.elapsed().unwrap() + 2 * LIMIT).as_secs();
+            [web1, web2].map(|host| with_creation(host, name, creation))
+        });
+        let code = "[net_adm:ping(N) || N <- ['near@127.0.0.1', 'db@db.test']].";
+        let mut ping = run(web2, BINARY, &["rpc", "app", "--erlang", code]);
+        expect(&mut ping, 0, "[pong,pong]");
+        let mut all = who(web1, "app@web2.prod.test");
+        let said = expect(all.arg("--all").env("RELEASE_COOKIE", COOKIE), 0, "app@");
+        let hosts = ["on web1", "on web2"].map(|it| said.stdout.matches(it).count());
+        assert_eq!(hosts, [0, 3], "{said:?}");
+    });
+}
+
+#[test]
+#[ignore = "system"]
+fn a_listed_node_behind_nat_is_reached_by_its_name() {
+    on_hosts(|web1, web2| {
+        // As behind NAT, web1 has no route to the address that web2 knows for `inner.test`.
+        let route = ["route", "add", "local", "10.9.9.9", "dev", "lo"];
+        assert!(web2.command("ip").args(route).status().unwrap().success());
+        web1.set_hosts(&format!("{HOSTS}172.20.0.3 inner.test\n"));
+        web2.set_hosts(&format!("{HOSTS}10.9.9.9 inner.test\n"));
+        let _app = erl(web2, "-name app@web2.prod.test");
+        let line = format!("erl -setcookie {COOKIE} -name db@inner.test");
+        let _db = start(web2, &line, "pong = net_adm:ping('app@web2.prod.test')");
+        let join = format!(
+            "join app@web2.prod.test --name zz@inner.test --cookie {COOKIE} --no-gossip --json"
+        );
+        let join: Vec<_> = join.split(' ').collect();
+        let guest = Program::start(Path::new(BINARY), Some(web2), &join, &[]);
+        guest.wait_line(LIMIT, |line| line.contains("ready"));
+        let mut all = who(web1, "app@web2.prod.test");
+        all.arg("--all").env("RELEASE_COOKIE", COOKIE);
+        let said = expect(&mut all, 0, "db@inner.test on web2");
+        assert!(said.stderr.contains("zz@inner.test: skipped"), "{said:?}");
     });
 }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use beamlink::NodeName;
 use beamlink::node::Visitor;
+use beamlink::otp::erpc::RpcError;
 use beamlink::runtime::host_addresses;
 use beamlink::term::{Atom, Term, from_term};
 use beamlink_wire::host::is_own_address;
@@ -89,21 +90,34 @@ async fn lead_together(one: &str, other: &str) -> bool {
 }
 
 /// Dials `node` by its name, and returns whether that is proven to be the node that `first` lists.
-/// Returns `None` if no node answers. It compares the creation numbers, which differ between two
-/// nodes of the same name.
+/// Returns `None` if no node answers.
 async fn is_same_node(node: &NodeName, first: &Visitor) -> Option<bool> {
     let mut route = first.route().to(node.clone());
     route.setup_time = LIMIT;
     let visitor = route.connect().await.ok()?;
     let creation = visitor.runtime().peers().first()?.creation;
+    let ask_listed = async |function, arguments| {
+        let (name, module) = (Term::Atom(node.atom().clone()), Term::atom("erlang"));
+        let arguments = vec![name, module, Term::atom(function), arguments];
+        call(first, ("erpc", "call"), arguments).await?.as_int()
+    };
+    let item = Term::list([Term::atom("creation")]);
+    let mut is_same = ask_listed("system_info", item).await == Some(creation.into());
+    // If the creations are equal, compare the time offsets, too. EPMD takes a creation from the
+    // clock, so it is the same for nodes that start in the same second on two hosts. The time
+    // offset depends on the nanosecond in which a BEAM has started.
+    if is_same {
+        let offset = visitor.apply::<Term>("erlang", "time_offset", Vec::<Term>::new());
+        is_same = match offset.timeout(LIMIT).await.map(|offset| offset.as_int()) {
+            Ok(Some(offset)) => ask_listed("time_offset", Term::nil()).await == Some(offset),
+            // Trust the creation of a beamlink node. It lacks the function, but its creation is
+            // random.
+            Err(RpcError::Undefined { .. }) => true,
+            _ => false,
+        };
+    }
     visitor.runtime().drain(LIMIT).await;
-    let (name, item) = (
-        Term::Atom(node.atom().clone()),
-        Term::list([Term::atom("creation")]),
-    );
-    let arguments = vec![name, Term::atom("erlang"), Term::atom("system_info"), item];
-    let theirs = call(first, ("erpc", "call"), arguments).await;
-    Some(theirs.and_then(|it| it.as_int()) == Some(creation.into()))
+    Some(is_same)
 }
 
 async fn call(
