@@ -10,11 +10,11 @@
 
 use std::collections::BTreeMap;
 
-use super::stores::{has_exports, withheld_stores};
+use super::stores::{has_exports, nonempty_replicas, withheld_stores};
 use super::version::{self, CANNOT_EXPORT};
 use super::{cluster_monitor, commands, restarts};
 use crate::NodeName;
-use crate::cluster::exesdb::{LocalReplica, Replicas};
+use crate::cluster::exesdb::Replicas;
 use crate::code::Code;
 use crate::finding::Finding;
 use crate::phrases::{NEXT_START, NOTHING, OTHERWISE};
@@ -146,19 +146,7 @@ fn lone_replicas<'a>(
         let may_be_lone = facts.runs("ex_esdb") && node.is_alone();
         return Vec::from_iter(may_be_lone.then_some((&node.node, None)));
     }
-    let has_events = |replica: &&LocalReplica| match services.streams.get(replica.id.as_str()) {
-        Some(streams) => *streams > 0,
-        // If the number of streams is unknown, assume that there are events, unless the store is
-        // starting on a node that has peers. Such a node has restarted, and is often too busy to
-        // count the streams of its new, empty store.
-        None => replica.is_starting != Some(true) || node.is_alone(),
-    };
-    let lone = services
-        .replicas
-        .stores
-        .iter()
-        .filter(|replica| replica.may_join);
-    let lone = lone.filter(has_events);
+    let lone = nonempty_replicas(node, services).filter(|replica| replica.may_join);
     Vec::from_iter(lone.map(|replica| (&node.node, Some(replica.id.as_str()))))
 }
 

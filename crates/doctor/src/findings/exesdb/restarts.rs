@@ -9,10 +9,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use beamlink_wire::shell::quoted;
 
 use super::foreign::{is_foreign, is_of_foreign_store};
-use super::stores::{has_exports, judgements};
+use super::stores::{has_exports, judgements, nonempty_replicas, withheld_stores};
 use super::version::{self, CANNOT_EXPORT};
 use super::{cluster_monitor, commands};
 use crate::NodeName;
+use crate::cluster::exesdb::Replicas;
 use crate::cluster::exesdb::store::Judgement;
 use crate::cluster::exesdb::store::StoreFault::{NoQuorum, Outside, Split};
 use crate::code::Code;
@@ -128,10 +129,17 @@ fn advice(
         let streams = services.get(*node).map(|services| &services.streams);
         streams.is_some_and(|streams| streams.values().any(|count| *count > 0))
     };
+    let may_have_events = |node: &&&Examined| {
+        services.get(&node.node).is_none_or(|services| {
+            withheld_stores(node) && services.replicas == Replicas::default()
+                || nonempty_replicas(node, services).next().is_some()
+        })
+    };
     // Give no advice beside the steps for a lone node, which export and import its events. Make an
-    // exception if another node has events, because those steps do not save them.
+    // exception if another node may have events, because those steps do not save them.
     let source = members.iter().copied().find(has_events);
-    let source = source.or(lone.is_empty().then_some(node))?;
+    let source = source.or(lone.is_empty().then_some(node));
+    let source = source.or_else(|| Some(&nodes.clone().find(may_have_events)?.node))?;
     if version::finding(services).is_some() {
         return Some(format!("and {CANNOT_EXPORT}"));
     }

@@ -7,6 +7,7 @@ use super::foreign::{is_foreign, without_repairs};
 use super::rescue::Rescue;
 use super::{cluster_monitor, commands, version};
 use crate::NodeName;
+use crate::cluster::exesdb::LocalReplica;
 use crate::cluster::exesdb::store::{Judgement, Replica, Side, StoreFault, View, listed};
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
@@ -130,6 +131,21 @@ pub(crate) fn quorums(all: &[Examined], services: &BTreeMap<NodeName, Services>)
 /// Returns whether the node may run stores, and has not said which.
 pub(super) fn withheld_stores(node: &Examined) -> bool {
     node.stores.is_none() && node.facts.as_ref().is_some_and(|it| it.runs("khepri"))
+}
+
+/// Returns the replicas of `node` that have events, or may have some. `services` are its own.
+pub(super) fn nonempty_replicas<'a>(
+    node: &'a Examined,
+    services: &'a Services,
+) -> impl Iterator<Item = &'a LocalReplica> {
+    let replicas = services.replicas.stores.iter();
+    replicas.filter(|replica| match services.streams.get(replica.id.as_str()) {
+        Some(streams) => *streams > 0,
+        // If the number of streams is unknown, assume that there are events, unless the store is
+        // starting on a node that has peers. Such a node has restarted, and is often too busy to
+        // count the streams of its new, empty store.
+        None => replica.is_starting != Some(true) || node.is_alone(),
+    })
 }
 
 /// Returns the findings about stores.

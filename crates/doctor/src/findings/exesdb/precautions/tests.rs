@@ -1,4 +1,5 @@
 use super::*;
+use crate::cluster::exesdb::LocalReplica;
 use crate::cluster::{Refusal, RefusalKind};
 use crate::code::Section;
 use crate::finding::Subject;
@@ -286,6 +287,32 @@ fn the_steps_for_a_lone_node_replace_the_warning_about_restarts() {
             .contains("export saved-s-c@h.events")
     );
     assert_eq!(found[0].remedy, Code::ClusterMonitorCrashes.remedy());
+}
+
+/// The steps for a lone node save only its own events.
+#[test]
+fn beside_a_lone_node_a_member_gets_the_warning_unless_its_replica_is_empty() {
+    for (state, is_counted, is_needed) in [
+        (State::OneOfTwo, true, true),
+        (State::OneOfTwo, false, true),
+        (State::Single, false, true),
+        (State::Withheld, false, true),
+        (State::Empty, true, false),
+        (State::Restarting, false, false),
+    ] {
+        let mut survey = survey(State::Lone);
+        add_node(&mut survey, "c@h", state);
+        survey.nodes[1].facts.as_mut().unwrap().nodes = vec![name("b@h")];
+        let streams = &mut survey.services.get_mut(&name("c@h")).unwrap().streams;
+        streams.retain(|_, _| is_counted);
+        // Leave the stores unexamined, as `--only nodes` does. They would count as split.
+        survey.nodes.iter_mut().for_each(|node| node.stores = None);
+        let subject = Subject::Node(name("c@h"));
+        let mut found = [Finding::new(Code::CookieMismatch, subject, "seen")];
+        finish(&mut found, &survey);
+        let has_it = found[0].remedy.contains("export FILE --node c@h");
+        assert_eq!(has_it, is_needed, "{state:?}: {}", found[0]);
+    }
 }
 
 /// Writers that left a lone node with the defect once erased its store before the export.
