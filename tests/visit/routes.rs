@@ -469,7 +469,7 @@ fn a_listed_name_means_what_it_means_on_the_host_of_its_node() {
     });
 }
 
-/// Starts the node `name` with the given creation, which must be above the clock's seconds. EPMD
+/// Starts the node `name` with the given creation, which must exceed the current Unix time. EPMD
 /// takes a name's first creation from the clock, and adds one at each further registration.
 fn with_creation(host: &Namespace, name: &str, creation: u64) -> Program {
     let code = format!(
@@ -489,6 +489,7 @@ fn a_namesake_with_the_same_creation_is_not_taken_for_the_listed_node() {
         let _app = erl(web2, "-name app@web2.prod.test");
         let _epmd = erl(web1, "-name other@web1.prod.test");
         let _pairs = ["near@127.0.0.1", "db@db.test"].map(|name| {
+            // Stay ahead of the clock even if each of the two starts takes its whole time limit.
             let creation = (UNIX_EPOCH.elapsed().unwrap() + 2 * LIMIT).as_secs();
             [web1, web2].map(|host| with_creation(host, name, creation))
         });

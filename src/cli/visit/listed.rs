@@ -96,28 +96,24 @@ async fn is_same_node(node: &NodeName, first: &Visitor) -> Option<bool> {
     route.setup_time = LIMIT;
     let visitor = route.connect().await.ok()?;
     let creation = visitor.runtime().peers().first()?.creation;
-    let ask_listed = async |function, arguments| {
-        let (name, module) = (Term::Atom(node.atom().clone()), Term::atom("erlang"));
-        let arguments = vec![name, module, Term::atom(function), arguments];
-        call(first, ("erpc", "call"), arguments).await?.as_int()
-    };
-    let item = Term::list([Term::atom("creation")]);
-    let mut is_same = ask_listed("system_info", item).await == Some(creation.into());
-    // If the creations are equal, compare the time offsets, too. EPMD takes a creation from the
-    // clock, so it is the same for nodes that start in the same second on two hosts. The time
-    // offset depends on the nanosecond in which a BEAM has started.
-    if is_same {
-        let offset = visitor.apply::<Term>("erlang", "time_offset", Vec::<Term>::new());
-        is_same = match offset.timeout(LIMIT).await.map(|offset| offset.as_int()) {
-            Ok(Some(offset)) => ask_listed("time_offset", Term::nil()).await == Some(offset),
-            // Trust the creation of a beamlink node. It lacks the function, but its creation is
-            // random.
-            Err(RpcError::Undefined { .. }) => true,
-            _ => false,
-        };
-    }
+    let offset = visitor.apply::<i64>("erlang", "time_offset", Vec::<Term>::new());
+    let offset = offset.timeout(LIMIT).await;
     visitor.runtime().drain(LIMIT).await;
-    Some(is_same)
+    let (function, arguments, expected) = match offset {
+        // Compare BEAMs by their time offsets, which depend on the nanosecond of their start. Their
+        // creations can be equal if they started in the same second, because EPMD uses the clock.
+        Ok(offset) => ("time_offset", Term::nil(), offset),
+        // Compare beamlink nodes by their random creations, because they have no `time_offset/0`.
+        Err(RpcError::Undefined { .. }) => {
+            let item = Term::list([Term::atom("creation")]);
+            ("system_info", item, creation.into())
+        }
+        Err(_) => return Some(false),
+    };
+    let (name, module) = (Term::Atom(node.atom().clone()), Term::atom("erlang"));
+    let arguments = vec![name, module, Term::atom(function), arguments];
+    let listed = call(first, ("erpc", "call"), arguments).await;
+    Some(listed.and_then(|answer| answer.as_int()) == Some(expected))
 }
 
 async fn call(
