@@ -489,7 +489,7 @@ fn a_namesake_with_the_same_creation_is_not_taken_for_the_listed_node() {
         let _app = erl(web2, "-name app@web2.prod.test");
         let _epmd = erl(web1, "-name other@web1.prod.test");
         let _pairs = ["near@127.0.0.1", "db@db.test"].map(|name| {
-            // Stay ahead of the clock even if each of the two starts takes its whole time limit.
+            // Choose a creation that still exceeds the Unix time after both nodes have started.
             let creation = (UNIX_EPOCH.elapsed().unwrap() + 2 * LIMIT).as_secs();
             [web1, web2].map(|host| with_creation(host, name, creation))
         });
@@ -508,19 +508,25 @@ fn a_namesake_with_the_same_creation_is_not_taken_for_the_listed_node() {
 fn a_listed_node_behind_nat_is_reached_by_its_name() {
     on_hosts(|web1, web2| {
         // As behind NAT, web1 has no route to the address that web2 knows for `inner.test`.
-        let route = ["route", "add", "local", "10.9.9.9", "dev", "lo"];
-        assert!(web2.command("ip").args(route).status().unwrap().success());
+        for (host, route) in [
+            (web1, "route add unreachable 10.9.9.9"),
+            (web2, "route add local 10.9.9.9 dev lo"),
+        ] {
+            let status = host.command("ip").args(route.split(' ')).status();
+            assert!(status.unwrap().success());
+        }
         web1.set_hosts(&format!("{HOSTS}172.20.0.3 inner.test\n"));
         web2.set_hosts(&format!("{HOSTS}10.9.9.9 inner.test\n"));
-        let _app = erl(web2, "-name app@web2.prod.test");
+        let line = format!("erl -setcookie {COOKIE} -name app@web2.prod.test");
+        let code = "spawn(fun() -> net_kernel:monitor_nodes(true), \
+                    receive {nodeup, 'zz@inner.test'} -> io:format(\"listed~n\") end end)";
+        let app = start(web2, &line, code);
         let line = format!("erl -setcookie {COOKIE} -name db@inner.test");
         let _db = start(web2, &line, "pong = net_adm:ping('app@web2.prod.test')");
-        let join = format!(
-            "join app@web2.prod.test --name zz@inner.test --cookie {COOKIE} --no-gossip --json"
-        );
-        let join: Vec<_> = join.split(' ').collect();
-        let guest = Program::start(Path::new(BINARY), Some(web2), &join, &[]);
-        guest.wait_line(LIMIT, |line| line.contains("ready"));
+        let join = ["join", "app@web2.prod.test", "--name", "zz@inner.test"];
+        let join = [&join[..], &["--cookie", COOKIE, "--no-gossip"]].concat();
+        let _guest = Program::start(Path::new(BINARY), Some(web2), &join, &[]);
+        app.wait_line(LIMIT, |line| line == "listed");
         let mut all = who(web1, "app@web2.prod.test");
         all.arg("--all").env("RELEASE_COOKIE", COOKIE);
         let said = expect(&mut all, 0, "db@inner.test on web2");

@@ -100,8 +100,8 @@ async fn is_same_node(node: &NodeName, first: &Visitor) -> Option<bool> {
     let offset = offset.timeout(LIMIT).await;
     visitor.runtime().drain(LIMIT).await;
     let (function, arguments, expected) = match offset {
-        // Compare BEAMs by their time offsets, which depend on the nanosecond of their start. Their
-        // creations can be equal if they started in the same second, because EPMD uses the clock.
+        // Compare BEAMs by their time offsets, which differ unless they started in the same
+        // nanosecond. EPMD can give equal creations to nodes that start in the same second.
         Ok(offset) => ("time_offset", Term::nil(), offset),
         // Compare beamlink nodes by their random creations, because they have no `time_offset/0`.
         Err(RpcError::Undefined { .. }) => {
