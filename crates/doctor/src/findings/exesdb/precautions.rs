@@ -10,11 +10,10 @@
 
 use std::collections::BTreeMap;
 
-use super::stores::{has_exports, nonempty_replicas, withheld_stores};
+use super::stores::{has_exports, has_unknown_replicas, nonempty_replicas};
 use super::version::{self, CANNOT_EXPORT};
 use super::{cluster_monitor, commands, restarts};
 use crate::NodeName;
-use crate::cluster::exesdb::Replicas;
 use crate::code::Code;
 use crate::finding::Finding;
 use crate::phrases::{NEXT_START, NOTHING, OTHERWISE};
@@ -142,7 +141,7 @@ fn lone_replicas<'a>(
     let (Some(facts), Some(services)) = (&node.facts, services.get(&node.node)) else {
         return Vec::new();
     };
-    if withheld_stores(node) && services.replicas == Replicas::default() {
+    if has_unknown_replicas(node, services) {
         let may_be_lone = facts.runs("ex_esdb") && node.is_alone();
         return Vec::from_iter(may_be_lone.then_some((&node.node, None)));
     }

@@ -9,11 +9,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use beamlink_wire::shell::quoted;
 
 use super::foreign::{is_foreign, is_of_foreign_store};
-use super::stores::{has_exports, judgements, nonempty_replicas, withheld_stores};
+use super::stores::{has_exports, has_unknown_replicas, judgements, nonempty_replicas};
 use super::version::{self, CANNOT_EXPORT};
 use super::{cluster_monitor, commands};
 use crate::NodeName;
-use crate::cluster::exesdb::Replicas;
 use crate::cluster::exesdb::store::Judgement;
 use crate::cluster::exesdb::store::StoreFault::{NoQuorum, Outside, Split};
 use crate::code::Code;
@@ -131,12 +130,12 @@ fn advice(
     };
     let may_have_events = |node: &&&Examined| {
         services.get(&node.node).is_none_or(|services| {
-            withheld_stores(node) && services.replicas == Replicas::default()
+            has_unknown_replicas(node, services)
                 || nonempty_replicas(node, services).next().is_some()
         })
     };
-    // Give no advice beside the steps for a lone node, which export and import its events. Make an
-    // exception if another node may have events, because those steps do not save them.
+    // Prefer a node with known events as the source of the export. Beside the steps for a lone
+    // node, give advice only if another node may have events, because those steps do not save them.
     let source = members.iter().copied().find(has_events);
     let source = source.or(lone.is_empty().then_some(node));
     let source = source.or_else(|| Some(&nodes.clone().find(may_have_events)?.node))?;

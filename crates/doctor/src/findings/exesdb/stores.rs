@@ -7,8 +7,8 @@ use super::foreign::{is_foreign, without_repairs};
 use super::rescue::Rescue;
 use super::{cluster_monitor, commands, version};
 use crate::NodeName;
-use crate::cluster::exesdb::LocalReplica;
 use crate::cluster::exesdb::store::{Judgement, Replica, Side, StoreFault, View, listed};
+use crate::cluster::exesdb::{LocalReplica, Replicas};
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
 use crate::findings::majority::{answered, subject};
@@ -133,7 +133,12 @@ pub(super) fn withheld_stores(node: &Examined) -> bool {
     node.stores.is_none() && node.facts.as_ref().is_some_and(|it| it.runs("khepri"))
 }
 
-/// Returns the replicas of `node` that have events, or may have some. `services` are its own.
+/// Returns whether `node` may have replicas that its `services` do not show.
+pub(super) fn has_unknown_replicas(node: &Examined, services: &Services) -> bool {
+    withheld_stores(node) && services.replicas == Replicas::default()
+}
+
+/// Returns the replicas in the `services` of `node` that have events, or may have some.
 pub(super) fn nonempty_replicas<'a>(
     node: &'a Examined,
     services: &'a Services,

@@ -264,7 +264,7 @@ fn export_first_prefers_a_replica_with_events() {
     ] {
         let mut survey = survey(states[0]);
         add_node(&mut survey, "c@h", states[1]);
-        // Leave the stores unexamined, as `--only nodes` does. They would count as split.
+        // Leave the stores unexamined, as `--only nodes` does. Otherwise they count as split.
         survey.nodes.iter_mut().for_each(|node| node.stores = None);
         let subject = Subject::Node(name("d@h"));
         let mut found = [Finding::new(Code::CookieMismatch, subject, "seen")];
@@ -305,7 +305,7 @@ fn beside_a_lone_node_a_member_gets_the_warning_unless_its_replica_is_empty() {
         survey.nodes[1].facts.as_mut().unwrap().nodes = vec![name("b@h")];
         let streams = &mut survey.services.get_mut(&name("c@h")).unwrap().streams;
         streams.retain(|_, _| is_counted);
-        // Leave the stores unexamined, as `--only nodes` does. They would count as split.
+        // Leave the stores unexamined, as `--only nodes` does. Otherwise they count as split.
         survey.nodes.iter_mut().for_each(|node| node.stores = None);
         let subject = Subject::Node(name("c@h"));
         let mut found = [Finding::new(Code::CookieMismatch, subject, "seen")];
