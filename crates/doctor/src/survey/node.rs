@@ -51,6 +51,11 @@ impl Examined {
         !self.node.is_of_member() || machine == Some("beamlink")
     }
 
+    /// Returns whether it has not answered, and is not a guest or a visitor.
+    pub(crate) fn is_silent(&self) -> bool {
+        self.facts.is_none() && !self.is_guest()
+    }
+
     /// Returns whether it lists `node`.
     pub(crate) fn lists(&self, node: &NodeName) -> bool {
         self.listed().is_some_and(|listed| listed.contains(node))

@@ -53,10 +53,7 @@ pub(super) fn stop_writes(all: &[Examined], services: &BTreeMap<NodeName, Servic
         let gateway = services.get(&node.node).map(|services| &services.gateway);
         matches!(gateway, Some(Ok(Some(gateway))) if !gateway.has_defect)
     };
-    let silent = Vec::from_iter(
-        all.iter()
-            .filter(|node| node.facts.is_none() && !node.is_guest()),
-    );
+    let silent = Vec::from_iter(all.iter().filter(|node| node.is_silent()));
     // Also send the command to a fixed node if it lists a node that has not answered us. That node
     // may have the defect, and `--all` tries to reach it.
     let needs_command = |node: &&Examined| {

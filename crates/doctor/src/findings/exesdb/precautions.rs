@@ -187,8 +187,7 @@ fn saving(
     };
     steps.push(capitalized(&cluster_monitor::stop_writes(all, services)));
     steps.extend(run(commands::export_lone));
-    let is_silent = |node: &Examined| node.facts.is_none() && !node.is_guest();
-    if !warns && all.iter().any(is_silent) {
+    if !warns && all.iter().any(Examined::is_silent) {
         steps
             .push("If a node runs that did not answer, run the doctor on its host, too".to_owned());
     }

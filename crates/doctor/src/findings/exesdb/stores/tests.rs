@@ -395,6 +395,15 @@ fn remedy_with_defect(mut survey: Survey, code: Code) -> String {
     found.find(|finding| finding.code == code).unwrap().remedy
 }
 
+/// Lets the node c list no other node, and no other node list c.
+fn disconnect_c(survey: &mut Survey) {
+    for node in &mut survey.nodes {
+        let is_apart = node.node == name('c');
+        let listed = &mut node.facts.as_mut().unwrap().nodes;
+        listed.retain(|other| !is_apart && *other != name('c'));
+    }
+}
+
 /// Setting the fix's variable restarts the nodes, and the hint once did not say what that costs.
 #[test]
 fn the_warning_about_a_restart_fits_the_state_of_the_store() {
@@ -431,11 +440,7 @@ fn the_warning_about_a_restart_fits_the_state_of_the_store() {
 fn no_working_member_is_restarted_while_another_is_missing() {
     let whole = || cluster("a:abc:a b:abc:a c:abc:a");
     let mut partitioned = whole();
-    for node in &mut partitioned.nodes {
-        let is_apart = node.node == name('c');
-        let listed = &mut node.facts.as_mut().unwrap().nodes;
-        listed.retain(|other| !is_apart && *other != name('c'));
-    }
+    disconnect_c(&mut partitioned);
     for (survey, is_missing) in [
         (whole(), false),
         (cluster("a:abc:a b:abc:a"), true),
@@ -471,11 +476,7 @@ fn a_rescue_first_fixes_one_node_of_each_part() {
         )),
         "a"
     );
-    for node in &mut survey.nodes {
-        let is_apart = node.node == name('c');
-        let listed = &mut node.facts.as_mut().unwrap().nodes;
-        listed.retain(|other| !is_apart && *other != name('c'));
-    }
+    disconnect_c(&mut survey);
     assert_eq!(targets(&remedy_with_defect(survey, Code::SplitBrain)), "ac");
 
     let mut survey = cluster("a:abd:a b:abd:a c:c:c d:abd:a");
