@@ -3,7 +3,7 @@
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
 use crate::findings::share_condition;
-use crate::phrases::RESTART_NO_NODE;
+use crate::remedy::Steps;
 use crate::severity::Severity;
 use crate::survey::{Matrix, Stage};
 
@@ -47,13 +47,13 @@ pub fn brief(all: &[Finding], matrix: &Matrix) -> Vec<Finding> {
         brief
             .evidence
             .retain(|(name, _)| !DETAILS.contains(&name.as_str()) && !is_stage(name));
-        let mut general = Finding {
-            subject: Subject::Nodes(Vec::new()),
-            seen: String::new(),
-            means: without_node(&finding.means, finding),
-            remedy: without_node(&finding.remedy, finding),
-            ..brief.clone()
-        };
+        let mut general = brief.clone().means(without_node(&finding.means, finding));
+        (general.subject, general.seen) = (Subject::Nodes(Vec::new()), String::new());
+        general.revise(|remedy| {
+            let text = without_node(&remedy.steps.to_string(), finding);
+            remedy.steps = Steps::new(remedy.steps.effect(), text);
+            remedy.restart.map_words(|text| without_node(text, finding));
+        });
         general
             .evidence
             .retain(|(name, _)| !OF_ONE_NODE.contains(&name.as_str()));
@@ -61,7 +61,8 @@ pub fn brief(all: &[Finding], matrix: &Matrix) -> Vec<Finding> {
         places.push((finding, place.unwrap_or(kept.len())));
         match place.map(|place| &mut kept[place]) {
             Some((_, first)) => {
-                (first.means, first.remedy) = (general.means, general.remedy);
+                first.revise(|remedy| *remedy = general.plan().clone());
+                first.means = general.means;
                 let also = format!("{}: {}", finding.subject, finding.seen);
                 first.evidence.push(("also".to_owned(), also));
             }
@@ -85,7 +86,7 @@ fn causes(cause: &Finding, effect: &Finding, matrix: &Matrix) -> bool {
     // Keep `effect` as a separate finding if its remedy warns against a restart. A consequence is
     // shown without its remedy, so that warning would be lost.
     are_faults
-        && !effect.remedy.contains(RESTART_NO_NODE)
+        && !effect.plan().forbids_restart()
         && match effect.code {
             // Treat missing connections as a consequence only if all the separated nodes have
             // answered. A part that does not answer has a remedy of its own, and may have another

@@ -1,6 +1,7 @@
 //! A finding: one result of the doctor.
 
 use std::fmt;
+use std::mem::take;
 use std::net::IpAddr;
 
 use beamlink_wire::shell::quoted;
@@ -8,7 +9,7 @@ use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 
 use super::code::Code;
-use super::phrases::FINAL_NODE;
+use super::remedy::{CommandLine, Purpose, Remedy, Role, Steps, passive, restarts};
 use super::severity::Severity;
 use crate::NodeName;
 
@@ -67,6 +68,7 @@ impl fmt::Display for Subject {
 /// assert!(finding.to_string().starts_with("FAULT cookie-mismatch: app@node1: "));
 /// ```
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Finding {
     /// The kind of finding.
     pub code: Code,
@@ -83,28 +85,28 @@ pub struct Finding {
     /// Supporting data as name-value pairs, such as addresses and counts. It never contains a
     /// secret. In JSON it is an object, in which a repeated name has a list of values.
     pub evidence: Vec<(String, String)>,
+    /// The data of which `remedy` is the text. Only [`Finding::revise`] changes it.
+    plan: Remedy,
 }
 
 impl Finding {
     /// Creates a finding with the default severity, meaning and remedy of `code`. `seen` describes
     /// what was observed.
     pub fn new(code: Code, subject: Subject, seen: impl Into<String>) -> Finding {
-        // If a command in the default remedy ends in the placeholder `NODE`, fill in the first node
-        // that the finding is about.
-        let remedy = match subject.nodes().first() {
-            Some(node) => code
-                .remedy()
-                .replace(FINAL_NODE, &format!(" {}`", quoted(node.as_str()))),
-            None => code.remedy().to_owned(),
-        };
+        let mut steps = code.steps();
+        if let Some(node) = subject.nodes().first() {
+            steps.fill(Role::Node, &passive(quoted(node.as_str())));
+        }
+        let plan = Remedy::of(steps);
         Finding {
             code,
             severity: code.severity(),
             subject,
             seen: seen.into(),
             means: code.means().to_owned(),
-            remedy,
+            remedy: plan.to_string(),
             evidence: Vec::new(),
+            plan,
         }
     }
 
@@ -119,7 +121,81 @@ impl Finding {
     #[must_use]
     pub fn remedy(mut self, remedy: impl Into<String>) -> Finding {
         self.remedy = remedy.into();
+        self.revise(|_| ());
         self
+    }
+
+    pub(crate) fn plan(&self) -> &Remedy {
+        &self.plan
+    }
+
+    /// Changes the remedy, and writes its text anew.
+    pub(crate) fn revise(&mut self, change: impl FnOnce(&mut Remedy)) {
+        // Keep a text that a program has put into the public field. Its effect is unknown, so
+        // assume the worst.
+        if self.remedy != self.plan.to_string() {
+            self.plan = Remedy {
+                commands: take(&mut self.plan.commands),
+                ..Remedy::of(restarts(take(&mut self.remedy)))
+            };
+        }
+        change(&mut self.plan);
+        self.remedy = self.plan.to_string();
+    }
+
+    /// Replaces the finding's own advice.
+    pub(crate) fn advise(mut self, steps: Steps) -> Finding {
+        self.revise(|remedy| remedy.steps = steps);
+        self
+    }
+
+    /// Puts `steps` before the finding's own advice.
+    pub(crate) fn prepend(&mut self, steps: Steps) {
+        self.revise(|remedy| remedy.steps = steps + take(&mut remedy.steps));
+    }
+
+    /// Puts `steps` after the finding's own advice.
+    pub(crate) fn append(&mut self, steps: Steps) {
+        self.revise(|remedy| remedy.steps = take(&mut remedy.steps) + steps);
+    }
+
+    /// Adds commands to the remedy, and shows them as evidence.
+    pub(crate) fn add_commands(&mut self, new: impl IntoIterator<Item = (Purpose, CommandLine)>) {
+        for command in new {
+            self.evidence.push(as_evidence(&command));
+            self.plan.commands.push(command);
+        }
+    }
+
+    /// Adds one command, as [`Finding::add_commands`] does.
+    pub(crate) fn command(mut self, purpose: Purpose, line: impl Into<CommandLine>) -> Finding {
+        self.add_commands([(purpose, line.into())]);
+        self
+    }
+
+    /// Removes the commands that [`Finding::add_commands`] has added.
+    pub(crate) fn remove_commands(&mut self) {
+        let shown = Vec::from_iter(take(&mut self.plan.commands).iter().map(as_evidence));
+        self.evidence.retain(|entry| !shown.contains(entry));
+    }
+
+    /// Adds what `other` has seen, its evidence and its commands.
+    pub(crate) fn absorb(&mut self, other: Finding) {
+        self.seen = format!("{}; {}", self.seen, other.seen);
+        self.evidence.extend(other.evidence);
+        self.plan.commands.extend(other.plan.commands);
+    }
+
+    /// Appends `flags` to each command of the remedy that connects to a node.
+    #[doc(hidden)]
+    pub fn add_flags(&mut self, flags: &str) {
+        let before = Vec::from_iter(self.plan.commands.iter().map(as_evidence));
+        self.revise(|remedy| remedy.add_flags(flags));
+        for entry in &mut self.evidence {
+            if let Some(at) = before.iter().position(|shown| shown == entry) {
+                *entry = as_evidence(&self.plan.commands[at]);
+            }
+        }
     }
 
     /// Lowers the severity to a hint, even if the code is usually a fault.
@@ -135,6 +211,10 @@ impl Finding {
         self.means = means.into();
         self
     }
+}
+
+fn as_evidence((purpose, line): &(Purpose, CommandLine)) -> (String, String) {
+    (purpose.name().to_owned(), line.to_string())
 }
 
 impl fmt::Display for Finding {

@@ -16,7 +16,7 @@ mod findings;
 mod heartbeats;
 pub mod host;
 mod interfaces;
-mod phrases;
+mod remedy;
 mod round;
 mod settings;
 mod severity;
@@ -37,7 +37,9 @@ pub use code::{Code, Section};
 pub use finding::{Finding, Subject, ranked};
 pub use findings::findings;
 #[doc(hidden)]
-pub use findings::{judgements, take_precaution, without_precaution};
+pub use findings::judgements;
+#[doc(hidden)]
+pub use remedy::without_precaution;
 pub use round::{Doctor, Report};
 pub use settings::Checked;
 pub use severity::Severity;

@@ -1,6 +1,7 @@
 //! One round of the doctor: all nodes are examined at the same time, while it listens for heartbeats.
 
 use std::collections::BTreeMap;
+use std::mem::take;
 use std::time::{Duration, Instant};
 
 use super::code::{Code, Section};
@@ -8,6 +9,7 @@ use super::finding::{Finding, Subject, ranked};
 use super::findings::{Context, add_precautions, of_sections, with_those_of_sources};
 use super::heartbeats::{Candidates, HeardNode, Key, LeftOut, Reason, Table, Unreadable};
 use super::host;
+use super::remedy::Steps;
 use super::sources::{SourceAnswers, Sources};
 use super::survey::{Examined, Matrix, ReckonAnswers, Scope, Services, Visits, untied};
 use crate::gossip::Gossip;
@@ -65,6 +67,8 @@ pub struct Report {
     /// Set if the nodes use TLS.
     tls: Option<Tls>,
     untied: Vec<NodeName>,
+    /// The sentences of `warning`.
+    precaution: Vec<Steps>,
 }
 
 impl Report {
@@ -72,6 +76,17 @@ impl Report {
     #[doc(hidden)]
     pub fn untied(&self) -> &[NodeName] {
         &self.untied
+    }
+
+    /// Removes the advice to save ExESDB's events from all remedies, and returns its sentences.
+    /// They follow the word "first".
+    #[doc(hidden)]
+    pub fn take_precaution(&mut self) -> Vec<String> {
+        let mut precaution = take(&mut self.precaution);
+        for finding in &mut self.findings {
+            finding.revise(|remedy| precaution = take(&mut remedy.precaution));
+        }
+        Vec::from_iter(precaution.iter().map(Steps::to_string))
     }
 
     /// Tries other cookies on the nodes that rejected the cookie `own`, and records in the findings
@@ -193,8 +208,10 @@ impl Doctor {
             could_not_look: self.could_not_look(&report),
         };
         add_precautions(&mut report.findings, &members, &report.services, context);
-        if report.findings.is_empty() {
-            report.warning = context.warning(&[], &members);
+        if report.findings.is_empty()
+            && let Some(warning) = context.warning(&[], &members)
+        {
+            (report.warning, report.precaution) = (Some(warning.text()), warning.sentences());
         }
         report
     }
@@ -268,6 +285,7 @@ impl Doctor {
             took: begun.elapsed(),
             tls: access.tls,
             untied,
+            precaution: Vec::new(),
         }
     }
 }

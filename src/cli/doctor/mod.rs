@@ -8,7 +8,7 @@ use std::io;
 use std::time::Duration;
 
 use beamlink::doctor::host::name_cookie;
-use beamlink::doctor::{Code, Doctor, Finding, Report, Section, Severity, brief, take_precaution};
+use beamlink::doctor::{Code, Doctor, Report, Section, Severity, brief};
 use beamlink_node::block_on;
 use tokio::runtime::Builder;
 
@@ -139,36 +139,14 @@ async fn watch(settings: &mut Examine, args: &DoctorArgs) -> Exit {
     }
 }
 
-/// Appends `flags` to the commands that `finding` suggests: to each `beamlink` command in its
-/// evidence, and to each `events`, `rpc` or `validate` command in its remedy.
-fn add_flags(finding: &mut Finding, flags: &str) {
-    let add = |text: &str, separator: &str, starts: &[&str]| {
-        let part = |part: &str| match starts.iter().any(|start| part.starts_with(start)) {
-            true => format!("{part}{flags}"),
-            false => part.to_owned(),
-        };
-        Vec::from_iter(text.split(separator).map(part)).join(separator)
-    };
-    finding.remedy = add(
-        &finding.remedy,
-        "`",
-        &["beamlink events ", "beamlink rpc ", "beamlink validate "],
-    );
-    for (_, command) in &mut finding.evidence {
-        if command.starts_with("beamlink ") {
-            *command = add(command, " && ", &["beamlink "]);
-        }
-    }
-}
-
 /// Prints the report. The error says that nobody reads the output any more.
 fn show(mut report: Report, settings: &Examine, args: &DoctorArgs) -> (Exit, io::Result<()>) {
     for finding in &mut report.findings {
-        add_flags(finding, &settings.command_flags);
+        finding.add_flags(&settings.command_flags);
     }
     let precaution = match settings.json {
-        true => None,
-        false => take_precaution(&mut report.findings).or(report.warning.map(str::to_owned)),
+        true => Vec::new(),
+        false => report.take_precaution(),
     };
     if !args.verbose && !settings.json {
         report.findings = brief(&report.findings, &report.matrix);
@@ -194,7 +172,7 @@ fn show(mut report: Report, settings: &Examine, args: &DoctorArgs) -> (Exit, io:
             Conclusion::Incomplete => &[Section::Whole, Section::ExEsdb],
             _ => &[Section::Whole],
         };
-        let mut text = text::report(report, precaution, conclusion, settings, shown, terminal);
+        let mut text = text::report(report, &precaution, conclusion, settings, shown, terminal);
         if !left_out.is_empty() {
             text += &format!("not examined through --via: {}\n", left_out.join(", "));
         }

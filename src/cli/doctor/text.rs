@@ -34,7 +34,7 @@ const ALARMS: [&str; 5] = [
 /// as to save the replicas of a store, and is printed above the findings.
 pub(super) fn report(
     report: &Report,
-    precaution: Option<String>,
+    precaution: &[String],
     conclusion: Conclusion,
     settings: &Examine,
     shown: &[Section],
@@ -58,17 +58,10 @@ pub(super) fn report(
     section(Section::Nodes, nodes(report));
     section(Section::Whole, matrix(report));
     section(Section::ExEsdb, stores(report));
-    if let Some(precaution) = precaution {
-        let precaution = foreign::line(&precaution);
-        let spans = precaution
-            .split('`')
-            .map(|span| match span.starts_with("beamlink ") {
-                true => span.to_owned(),
-                false => span.replace(". ", ".\n  "),
-            });
-        let steps = Vec::from_iter(spans).join("`");
+    if !precaution.is_empty() {
+        let lines = Vec::from_iter(precaution.iter().map(|line| foreign::line(line)));
         let first = terminal.map_or("FIRST".to_owned(), |_| terminal::fault("FIRST").to_string());
-        let _ = writeln!(text, "{}.\n", steps.replacen("first", &first, 1));
+        let _ = writeln!(text, "{first} {}.\n", lines.join(".\n  "));
     }
     for finding in &report.findings {
         let _ = match terminal {

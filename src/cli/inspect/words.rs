@@ -13,14 +13,21 @@ use beamlink_wire::shell::quoted;
 /// How many stack frames a finding shows.
 const FRAMES: usize = 4;
 
-/// Phrases which show that a remedy needs a restart. The last one begins a flag of the VM, such as
-/// `+P`.
-const OF_RESTART: [&str; 4] = [
-    "restart with",
-    "restart the node",
-    "restart of the node",
-    " +",
-];
+/// What to do about a problem, by what that does to the node.
+enum Remedy {
+    /// The node keeps running.
+    Live(String),
+    /// The node must start again, or may halt. An ExESDB node then deletes its replica.
+    Restart(String),
+}
+
+fn live(text: impl Into<String>) -> Remedy {
+    Remedy::Live(text.into())
+}
+
+fn restart(text: impl Into<String>) -> Remedy {
+    Remedy::Restart(text.into())
+}
 
 pub(super) struct Words {
     pub(super) title: &'static str,
@@ -73,14 +80,15 @@ pub(super) fn words(finding: &Finding, targets: &Targets) -> Words {
             .iter()
             .all(|it| super::titles(problem.into()).contains(&it.0))
     );
-    let unknown = || ("Problem", vec![format!("{problem:?}")], "see --json".into());
-    let (title, seen, mut remedy) = found.unwrap_or_else(unknown);
+    let unknown = || ("Problem", vec![format!("{problem:?}")], live("see --json"));
+    let (title, seen, remedy) = found.unwrap_or_else(unknown);
     // Also look at the similar findings on other nodes, because the text shows only this remedy for
     // all of them.
     let has_exesdb = finding.has_exesdb || finding.similar.iter().any(|other| other.has_exesdb);
-    if has_exesdb && OF_RESTART.iter().any(|phrase| remedy.contains(phrase)) {
-        remedy += &format!(". {EXESDB_RESTART}");
-    }
+    let remedy = match remedy {
+        Remedy::Restart(text) if has_exesdb => format!("{text}. {EXESDB_RESTART}"),
+        Remedy::Restart(text) | Remedy::Live(text) => text,
+    };
     Words {
         title,
         seen,
@@ -112,7 +120,7 @@ pub(super) fn topic(problem: &Problem) -> String {
 }
 
 /// The title, the lines of what was seen, and the remedy.
-type Parts = (&'static str, Vec<String>, String);
+type Parts = (&'static str, Vec<String>, Remedy);
 
 /// Returns a line that says that `node` lacks a connection, and recommends `beamlink doctor`.
 pub(super) fn see_doctor(node: &str, targets: &Targets) -> String {

@@ -6,6 +6,7 @@ use super::majority::subject;
 use super::precautions::shows_exesdb;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
+use crate::remedy::restarts;
 use crate::survey::{Authenticated, Survey};
 
 /// Finds members that run only Gossip beside others that run only AuthenticatedGossip.
@@ -24,10 +25,10 @@ pub(super) fn strategies(survey: &Survey) -> Option<Finding> {
     let finding = Finding::new(Code::GossipStrategyDiffers, fewer, seen);
     Some(match survey.nodes.iter().any(shows_exesdb) {
         false => finding,
-        true => finding.remedy(
+        true => finding.advise(restarts(
             "give all nodes the same topology with Cluster.Strategy.Gossip for their next start, \
              because ExESDB's gateway always uses that",
-        ),
+        )),
     })
 }
 

@@ -12,6 +12,7 @@ use crate::NodeName;
 use crate::code::Code;
 use crate::dist::HandshakeError;
 use crate::finding::{Finding, Subject};
+use crate::remedy::{connects, passive, restarts};
 use crate::survey::{Obstacle, Probe, ProbeOutcome, Survey, TlsUse};
 use crate::tls::{CertificateFault, TlsError};
 
@@ -154,10 +155,10 @@ fn with_remedy(finding: Finding, error: &TlsError, release: Option<u32>) -> Find
         CertificateFault::OtherHost { wanted, names } => (wanted, &names[..]),
         CertificateFault::NoHost { wanted } => (wanted, &[][..]),
         CertificateFault::SelfSigned => {
-            return finding.remedy(
+            return finding.advise(restarts(
                 "create a certificate authority, sign each node's certificate with it, and set it \
                  as cacertfile on all nodes",
-            );
+            ));
         }
         _ => return finding,
     };
@@ -185,7 +186,7 @@ fn with_remedy(finding: Finding, error: &TlsError, release: Option<u32>) -> Find
              nodes: {server_name_indication, disable}",
         );
     }
-    finding.remedy(remedy)
+    finding.advise(connects(remedy))
 }
 
 /// Finds a certificate that others verify, and that expires soon.
@@ -240,7 +241,7 @@ fn wrong_clock(node: &NodeName, tls: &TlsUse) -> Option<Finding> {
     let code = code_of(&TlsError::Certificate(CertificateFault::NotYetValid(None)))?;
     let finding = Finding::new(code, Subject::Node(node.clone()), seen)
         .means("it checks certificates against the wrong time, unless this host's clock is wrong")
-        .remedy("set the clocks, or enable NTP (timedatectl)");
+        .advise(connects("set the clocks, or enable NTP (timedatectl)"));
     Some(finding.hint())
 }
 
@@ -302,14 +303,16 @@ fn of_visits(survey: &Survey, known: &[Finding]) -> Vec<Finding> {
 fn for_this_command(finding: Finding, error: &TlsError) -> Finding {
     let give = "give this command a certificate that the cluster accepts: --tls-cert and \
                 --tls-key, or --tls-optfile with the file that -ssl_dist_optfile names on a node";
+    let usual = finding.plan().steps.clone();
     let remedy = match error {
-        TlsError::NeedsCertificate => format!("{give}. If it has that file: {}", finding.remedy),
-        _ => format!(
-            "if the nodes use this certificate, {}. Otherwise {give}",
-            finding.remedy
-        ),
+        TlsError::NeedsCertificate => passive(format!("{give}. If it has that file: ")) + usual,
+        _ => {
+            passive("if the nodes use this certificate, ")
+                + usual
+                + passive(format!(". Otherwise {give}"))
+        }
     };
-    finding.remedy(remedy)
+    finding.advise(remedy)
 }
 
 /// Returns whether another node has completed a handshake of TLS with `node`.
@@ -326,12 +329,10 @@ fn only_here(finding: Finding, error: &TlsError) -> Finding {
     ) {
         return finding;
     }
-    let remedy = format!(
-        "give this command the same TLS options as the nodes, or {}",
-        finding.remedy
-    );
+    let remedy = passive("give this command the same TLS options as the nodes, or ")
+        + finding.plan().steps.clone();
     let means = "other nodes accept it, so only this command could not examine the node";
-    finding.means(means).remedy(remedy).hint()
+    finding.means(means).advise(remedy).hint()
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use crate::NodeName;
 use crate::cluster::exesdb::store::listed;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
-use crate::phrases::{NOTHING, OTHERWISE, RESTART_NO_NODE};
+use crate::remedy::{Role, connects, passive};
 use crate::survey::{Examined, Facts, Matrix, ProbeOutcome, Stage, Survey};
 
 /// The remedy if nodes that are not connected reach each other.
@@ -36,9 +36,10 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     for finding in &mut found {
         if has_silent_links {
             finding.seen += ". Some of the nodes still list each other, but get no answer";
-            finding.remedy = format!("{RESTART_NO_NODE}, and look for a firewall or a broken link");
+            let steps = connects("restart no node, and look for a firewall or a broken link");
+            finding.revise(|remedy| remedy.steps = steps.role(Role::NoRestart));
         } else if is_reachable {
-            finding.remedy = REACHABLE.to_owned();
+            finding.revise(|remedy| remedy.steps = connects(REACHABLE));
         }
     }
     found.extend(cut_off(survey, &matrix));
@@ -52,8 +53,8 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
         found.push(
             finding
                 .means("the cluster was scaled down, or a node has crashed")
-                .remedy(format!(
-                    "{NOTHING}, if it was stopped on purpose. {OTHERWISE} read its log"
+                .advise(passive(
+                    "nothing, if it was stopped on purpose. Otherwise read its log",
                 ))
                 .hint(),
         );
@@ -122,10 +123,13 @@ fn cut_off(survey: &Survey, answered: &Matrix) -> Option<Finding> {
             "either the network separates them from this side, or their hosts are down. Whether \
              they still run is unknown",
         )
-        .remedy(format!(
-            "check that their hosts are up. If they are, {RESTART_NO_NODE}, and look for a \
-             firewall or a broken link between them and this side"
-        ));
+        .advise(
+            connects(
+                "check that their hosts are up. If they are, restart no node, and look for a \
+             firewall or a broken link between them and this side",
+            )
+            .role(Role::NoRestart),
+        );
     Some(finding)
 }
 

@@ -156,8 +156,8 @@ fn of_pairs(found: Vec<Finding>, code: Code) -> Vec<Finding> {
     }
     for pair in pairs {
         one = one
+            .advise(pair.plan().steps.clone())
             .means(pair.means)
-            .remedy(pair.remedy)
             .evidence("pair", pair.seen);
     }
     left.push(one);

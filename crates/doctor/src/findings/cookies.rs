@@ -3,7 +3,7 @@
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
-use crate::phrases::NOTHING;
+use crate::remedy::{Effect, Steps, connects, restarts};
 use crate::survey::{Belonging, CookieSource, Difference, Examined, Survey, judge};
 
 pub(super) fn findings(all: &[Examined]) -> Vec<Finding> {
@@ -35,11 +35,11 @@ pub(super) fn blame_own(found: Vec<Finding>) -> Vec<Finding> {
     let here = Subject::Host("here".to_owned());
     let finding = Finding::new(Code::CookieMismatch, here, seen)
         .means("this command has the wrong cookie, or each node has a different one")
-        .remedy(
+        .advise(restarts(
             "give this command their cookie (--cookie-file, RELEASE_COOKIE). A release without \
              RELEASE_COOKIE uses the one in its releases/COOKIE. If they were started with ours, \
              their application changes it: look for Node.set_cookie",
-        );
+        ));
     found.push(finding.evidence("nodes", nodes.join(" ")));
     found
 }
@@ -129,31 +129,32 @@ pub(super) fn refused_visit(node: &NodeName, place: &str, survey: &Survey) -> Fi
         let finding = finding
             .means("it was not examined. The others use another cookie for it, and are connected");
         if may_hold_data(node, survey) {
-            return finding.remedy(
+            return finding.advise(restarts(
                 "run the doctor with its cookie, too: it may run another side of the store or of \
                  Mnesia. To use one cookie, call Node.set_cookie/1 on it, and Node.set_cookie/2 \
                  on both nodes of each pair with it",
-            );
+            ));
         }
         if survey.refusing().iter().any(|other| *other != node) {
-            return finding.remedy(
+            return finding.advise(restarts(
                 "run the doctor with its cookie, too: it may not be connected to the other nodes \
                  that refuse ours",
-            );
+            ));
         }
         return finding
-            .remedy(format!(
-                "{NOTHING}, if Node.set_cookie/2 was called on purpose. To examine it, run the \
-                 doctor with its cookie"
+            .advise(Steps::new(
+                Effect::NothingYet,
+                "nothing, if Node.set_cookie/2 was called on purpose. To examine it, run the \
+                 doctor with its cookie",
             ))
             .hint();
     }
     finding
         .means("it is connected, but new connections with our cookie fail")
-        .remedy(
+        .advise(restarts(
             "find what has changed a cookie while the nodes ran (Node.set_cookie), and set the \
              same one on all of them",
-        )
+        ))
 }
 
 /// Returns whether `node` may have a replica of a store or of Mnesia. The doctor could then miss a
@@ -189,7 +190,7 @@ fn between_nodes(all: &[Examined]) -> Vec<Finding> {
                     one.node, other.node
                 );
                 let finding = Finding::new(Code::CookieMismatch, Subject::Nodes(nodes), seen)
-                    .remedy("check what calls Node.set_cookie/2 on them");
+                    .advise(restarts("check what calls Node.set_cookie/2 on them"));
                 found.push(if one.lists(&other.node) {
                     finding
                         .means("these two are connected, but could not reconnect")
@@ -211,7 +212,9 @@ fn open_file(file: &CookieSource, subject: Subject) -> Option<Finding> {
     let mode = file.mode.filter(|mode| mode & 0o077 != 0)?;
     let seen = format!("the mode of {} is {mode:04o}", file.place);
     let finding = Finding::new(Code::CookieFileMode, subject, seen);
-    let finding = finding.remedy(beamlink_wire::host::secret_file::chmod(file.place.as_ref()));
+    let finding = finding.advise(connects(beamlink_wire::host::secret_file::chmod(
+        file.place.as_ref(),
+    )));
     Some(finding.evidence("mode", format!("{mode:04o}")))
 }
 

@@ -8,7 +8,7 @@ use super::strategies::HEADLESS;
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
-use crate::phrases::{RELEASE_NODE, erl_aflags};
+use crate::remedy::{connects, restarts};
 use crate::survey::{DnsAnswers, DnsHost};
 
 pub(crate) fn findings(answers: &DnsAnswers) -> Vec<Finding> {
@@ -58,7 +58,7 @@ fn of_host(host: &DnsHost, expected: Option<&str>, answers: &DnsAnswers) -> Opti
     };
     let finding = Finding::new(code, Subject::address(host.address), seen);
     if code == Code::DnsNoNode && answers.addresses == 1 && host.problem.is_some() {
-        return Some(finding.remedy(format!("{HEADLESS}. Otherwise {}", code.remedy())));
+        return Some(finding.advise(connects(format!("{HEADLESS}. Otherwise ")) + code.steps()));
     }
     Some(finding)
 }
@@ -115,16 +115,16 @@ fn other_host(host: &DnsHost, name: &str, answers: &DnsAnswers) -> Option<Findin
     );
     let address = host.address;
     let flags = if address.is_ipv6() {
-        concat!(" ", erl_aflags!(), "='-proto_dist inet6_tcp'")
+        " ERL_AFLAGS='-proto_dist inet6_tcp'"
     } else {
         ""
     };
     let form = String::from_iter(full_name.parse().map(|old| if_new_form(&old, true)));
     let finding = Finding::new(Code::DnsHostForm, Subject::address(address), seen);
-    Some(finding.remedy(format!(
+    Some(finding.advise(restarts(format!(
         "start it with that name, in rel/env.sh.eex: export RELEASE_DISTRIBUTION=name \
-         {RELEASE_NODE}={name}@{address}{flags}{form}"
-    )))
+         RELEASE_NODE={name}@{address}{flags}{form}"
+    ))))
 }
 
 /// Finds a node that refuses connections at its IPv6 address, while DNS has no other.

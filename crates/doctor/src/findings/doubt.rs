@@ -12,6 +12,7 @@ use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
 use crate::heartbeats::Reason;
+use crate::remedy::connects;
 use crate::severity::Severity;
 use crate::survey::{Belonging, Difference, Matrix, Survey, Tie, judge};
 
@@ -27,9 +28,6 @@ const COMPARING: &[Code] = &[
     Code::PortDiffers,
     Code::NotGossiping,
 ];
-
-/// The text between the warning "if this is another cluster …" and the original remedy.
-const IF_NOT: &str = ". If not: ";
 
 /// Prefixes a remedy with "if this is another cluster …, keep the two apart" if following it would
 /// connect nodes, and one of them may belong to another cluster.
@@ -102,21 +100,20 @@ pub(super) fn add_separation(survey: &Survey, found: &mut [Finding]) {
             Code::CookieMismatch => "different gossip secrets or DNS names",
             _ => "different cookies",
         };
-        finding.remedy = format!(
+        let condition = connects(format!(
             "if this is another cluster or application, such as staging, keep the two apart with \
-             {separation}{IF_NOT}{}",
-            finding.remedy
-        );
+             {separation}"
+        ));
+        finding.revise(|remedy| remedy.condition = condition);
     }
 }
 
 /// Copies the warning "if this is another cluster …" from the remedy of `effect` to that of
 /// `cause`, unless `cause` has such a warning already.
 pub(crate) fn share_condition(effect: &Finding, cause: &mut Finding) {
-    if let Some((condition, _)) = effect.remedy.split_once(IF_NOT)
-        && !cause.remedy.contains(IF_NOT)
-    {
-        cause.remedy = format!("{condition}{IF_NOT}{}", cause.remedy);
+    let condition = &effect.plan().condition;
+    if !condition.is_empty() && cause.plan().condition.is_empty() {
+        cause.revise(|remedy| remedy.condition = condition.clone());
         let doubts = effect.evidence.iter().filter(|(name, _)| name == "doubt");
         cause.evidence.extend(doubts.cloned());
     }

@@ -7,6 +7,7 @@ use if_addrs::Ifv4Addr;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
 use crate::gossip::{Destination, Gossip};
+use crate::remedy::restarts;
 use crate::survey::{Examined, Interface};
 
 /// Returns what is wrong with gossip settings on a host that has these addresses.
@@ -79,7 +80,7 @@ pub(super) fn no_broadcast(node: &Examined) -> Option<Finding> {
         "it sends heartbeats to {to}, but none of its interfaces can broadcast to that address"
     );
     let mut finding = Finding::new(Code::NoBroadcast, Subject::Node(node.node.clone()), seen)
-        .remedy(remedy(&facts.interfaces, to));
+        .advise(restarts(remedy(&facts.interfaces, to)));
     for interface in &facts.interfaces {
         let addresses: Vec<String> = interface
             .addresses

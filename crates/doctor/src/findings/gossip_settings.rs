@@ -6,7 +6,7 @@ use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
 use crate::heartbeats::{Key, Reason, Table};
-use crate::phrases::BY_HAND;
+use crate::remedy::{Role, Steps, restarts};
 use crate::survey::{Environment, Examined, Facts, Origin, Strategy, Survey, untied};
 
 /// The ways to give this command a gossip secret. The text names the variables for both kinds of
@@ -31,7 +31,7 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     for finding in &mut found {
         let nodes = finding.subject.nodes();
         if !nodes.is_empty() && nodes.iter().all(is_connected) {
-            finding.remedy = finding.remedy.replace(BY_HAND, "");
+            finding.revise(|remedy| remedy.steps.fill(Role::ByHand, &Steps::default()));
         }
     }
     found.extend(not_gossiping(&survey.nodes));
@@ -59,10 +59,10 @@ fn other_secrets(survey: &Survey) -> Vec<Finding> {
         };
         let finding = Finding::new(Code::SecretDiffers, subject, seen);
         found.push(if survey.heartbeats.has_unknown_key(row.source) {
-            let finding = finding.remedy(
+            let finding = finding.advise(restarts(
                 "compare its secret for AuthenticatedGossip with ours (--secret-file, \
                  BEAMLINK_SECRET), or else the cookies, unless it is a stranger",
-            );
+            ));
             // Report a fault only if every member that has answered runs AuthenticatedGossip and
             // has no peer. That strategy is made for networks that are shared with unrelated nodes,
             // so heartbeats with an unknown key are otherwise only a hint.
@@ -76,25 +76,25 @@ fn other_secrets(survey: &Survey) -> Vec<Finding> {
                     "this command has no secret, so it cannot identify the sender of these \
                      heartbeats",
                 )
-                .remedy(format!(
+                .advise(restarts(format!(
                     "give it the secret of the cluster ({SECRET_SETTINGS})"
-                ))
+                )))
         } else if survey.is_from_inside && survey.has_peer() {
             finding
                 .hint()
                 .means("a node there has a different gossip secret, or belongs to another cluster")
-                .remedy("run `beamlink doctor` to find out which")
+                .advise(restarts("run `beamlink doctor` to find out which"))
         } else if survey.is_secret_unknown() {
             finding
                 .means("no node has told its gossip secret, so ours may be the wrong one")
-                .remedy(format!(
+                .advise(restarts(format!(
                     "give this command the secret of the cluster ({SECRET_SETTINGS})"
-                ))
+                )))
         } else if survey.answering_members().next().is_none() {
-            finding.remedy(format!(
+            finding.advise(restarts(format!(
                 "if that is the cluster that you mean, give this command its secret \
                  ({SECRET_SETTINGS}). Otherwise name a node of yours",
-            ))
+            )))
         } else {
             finding
         });

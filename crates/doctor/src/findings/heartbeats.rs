@@ -2,6 +2,7 @@
 
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
+use crate::remedy::restarts;
 use crate::survey::{NodeTraffic, Traffic};
 
 impl NodeTraffic {
@@ -37,7 +38,7 @@ pub(super) fn findings(nodes: &[NodeTraffic], here: &str, remedy: &str) -> Vec<F
     if lost > 1 && is_silent {
         let seen = format!("{lost} nodes on other hosts send heartbeats, but none arrive here");
         let here = Subject::Host(here.to_owned());
-        return vec![Finding::new(Code::GossipBlocked, here, seen).remedy(remedy)];
+        return vec![Finding::new(Code::GossipBlocked, here, seen).advise(restarts(remedy))];
     }
     nodes
         .iter()
@@ -54,17 +55,17 @@ fn of_node(node: &NodeTraffic, remedy: &str) -> Option<Finding> {
                 "its gossip socket is bound to {ip} (if_addr): on Linux such a socket receives \
                  neither multicast nor broadcast"
             ))
-            .remedy(
+            .advise(restarts(
                 "set if_addr (EX_ESDB_CLUSTER_INTERFACE) to 0.0.0.0, and select the interface \
                  with multicast_if",
-            ),
+            )),
         _ if node.traffic.sent < 2 && (!node.receives_no_others() || node.others_arrived < 2) => {
             finding
                 .means("one lost datagram can explain that")
-                .remedy("listen for longer: --listen 20")
+                .advise(restarts("listen for longer: --listen 20"))
                 .hint()
         }
-        _ => finding.remedy(remedy),
+        _ => finding.advise(restarts(remedy)),
     };
     Some(
         finding

@@ -8,7 +8,7 @@ use crate::cluster::unresolved::{container_command, hosts_command};
 use crate::code::Code;
 use crate::dist::HandshakeError;
 use crate::finding::{Finding, Subject};
-use crate::phrases::{RELEASE_NODE, START_ALL_NODES};
+use crate::remedy::{connects, restarts};
 use crate::survey::host;
 use crate::survey::{Examined, Obstacle, Probe, ProbeOutcome, Survey};
 
@@ -73,11 +73,11 @@ pub(super) fn only_for_its_host(node: &NodeName) -> Finding {
         seen,
     )
     .means("those nodes cannot dial it, and `global` then disconnects members from each other")
-    .remedy(format!(
+    .advise(restarts(format!(
         "if it is a tool, such as a shell or Livebook, start it with -hidden. If it is a \
          member, name it by an address that the other hosts reach{}",
         if_new_form(node, true)
-    ))
+    )))
     .evidence("name", node.host())
 }
 
@@ -109,17 +109,18 @@ pub(super) fn add_cures(survey: &Survey, found: &mut [Finding]) {
         };
         let add = "add the host to /etc/hosts: check the addresses of the heartbeats in the \
                    command `hosts`, and run it";
-        finding.remedy = add.to_owned();
+        let mut steps = connects(add);
         if let Some(network) = survey.docker_networks.get(source) {
-            finding.remedy = format!(
+            steps = connects(format!(
                 "it runs in Docker, so run `docker build -t beamlink .` in a checkout of beamlink, \
                  and use the commands `doctor` and `join` below with your env file. To work from \
                  this host instead, {add}"
-            );
+            ));
             let commands = ["doctor", "join"].map(|run| (run, container_command(network, run)));
             let commands = commands.map(|(run, command)| (run.to_owned(), command));
             finding.evidence.extend(commands);
         }
+        finding.revise(|remedy| remedy.steps = steps);
         finding.evidence.push(("hosts".to_owned(), hosts.clone()));
     }
 }
@@ -148,15 +149,15 @@ pub(super) fn unresolved_by(from: &NodeName, to: &NodeName, uses_ipv6: Option<bo
             .means(format!(
                 "the node uses only {own}, and the host has only an {other} address"
             ))
-            .remedy(format!(
-                "{START_ALL_NODES} {change}, or give them names with {own} addresses{}",
+            .advise(restarts(format!(
+                "start all nodes {change}, or give them names with {own} addresses{}",
                 if_new_form(to, true)
-            ));
+            )));
     }
-    finding.remedy(format!(
+    finding.advise(connects(format!(
         "add {host} to DNS, or to /etc/hosts on the host of {from}. If it is already there, \
          correct the file that ERL_INETRC names for {from}"
-    ))
+    )))
 }
 
 /// Only this host cannot resolve the host of a node.
@@ -192,11 +193,11 @@ pub(super) fn number_for_host(node: &NodeName) -> Option<Finding> {
     let finding = unresolved(node, seen).means(format!(
         "{host} is most likely the beginning of an IP address: a short name ends at the first dot of its host"
     ));
-    Some(finding.remedy(format!(
+    Some(finding.advise(restarts(format!(
         "start it with a long name that contains the whole address: --name {name}@ADDRESS \
-         ({RELEASE_NODE}={name}@ADDRESS){}",
+         (RELEASE_NODE={name}@ADDRESS){}",
         new_form(true)
-    )))
+    ))))
 }
 
 /// Finds a node whose host name resolves to a wrong address on this host. The doctor did not reach
@@ -248,7 +249,7 @@ pub(super) fn resolves_elsewhere(node: &Examined, survey: &Survey) -> Option<Fin
     let seen = seen(&format!("{got} answers there"));
     let remedy = format!("if you mean {got}, use the name {got}. {}", otherwise_dns());
     let finding = Finding::new(Code::HostResolvesElsewhere, subject, seen);
-    Some(finding.remedy(remedy).evidence("here", here))
+    Some(finding.advise(restarts(remedy)).evidence("here", here))
 }
 
 /// Returns the sentence that advises correcting the name resolution. It ends each remedy for a name
@@ -293,7 +294,7 @@ pub(super) fn leads_elsewhere(node: &Examined, outcome: &ProbeOutcome) -> Option
         .find(|own| !own.is_loopback() && own.is_ipv4() == ip.is_ipv4());
     let own = own.map_or("ADDRESS".to_owned(), ToString::to_string);
     let rename = format!(
-        "name it by an address of its own host ({RELEASE_NODE}={}@{own}), also in each list \
+        "name it by an address of its own host (RELEASE_NODE={}@{own}), also in each list \
          of nodes",
         quoted(node.node.name())
     );
@@ -324,7 +325,7 @@ pub(super) fn leads_elsewhere(node: &Examined, outcome: &ProbeOutcome) -> Option
          not lead back to it: {reason}"
     );
     let subject = Subject::Node(node.node.clone());
-    Some(Finding::new(Code::HostResolvesElsewhere, subject, seen).remedy(remedy))
+    Some(Finding::new(Code::HostResolvesElsewhere, subject, seen).advise(restarts(remedy)))
 }
 
 /// The configured name must lead to this host. Nobody needs to know its other names.
@@ -343,7 +344,9 @@ pub(super) fn of_own_name(facts: &host::Facts, name: &NodeName) -> Option<Findin
     let subject = Subject::Node(name.clone());
     let finding = Finding::new(Code::OwnNameElsewhere, subject, seen);
     Some(match number_for_host(name) {
-        Some(number) => finding.means(number.means).remedy(number.remedy),
+        Some(number) => finding
+            .advise(number.plan().steps.clone())
+            .means(number.means),
         None => finding,
     })
 }

@@ -10,6 +10,7 @@ use crate::finding::{Finding, Subject};
 use crate::gossip::Gossip;
 use crate::gossip::authenticated::MAX_CLOCK_SKEW;
 use crate::heartbeats::Destination;
+use crate::remedy::connects;
 use crate::survey::{Examined, Origin, Survey};
 
 /// Returns `None` if `join` would hear a member, because that one leads it to the others.
@@ -46,7 +47,7 @@ pub(super) fn finding(survey: &Survey) -> Option<Finding> {
     {
         remedy += ". If this host is outside of their network, name a node instead (--peer)";
     }
-    Some(Finding::new(Code::JoinHearsNobody, here, seen).remedy(remedy))
+    Some(Finding::new(Code::JoinHearsNobody, here, seen).advise(connects(remedy)))
 }
 
 /// Returns whether the environment of `node` has a variable of ExESDB. This recognizes an ExESDB

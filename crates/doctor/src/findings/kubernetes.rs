@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
 use crate::is_of_guest;
+use crate::remedy::restarts;
 use crate::survey::KubernetesAnswers;
 use beamlink_node::discovery::kubernetes_api::{ApiError, Endpoint, Object, Resource, State};
 use beamlink_node::discovery::{KubernetesMode, is_tool};
@@ -112,9 +113,9 @@ fn no_match(answers: &KubernetesAnswers) -> Finding {
         .collect();
     let mut finding = Finding::new(Code::KubernetesNoMatch, server, seen);
     if answers.hosts.mode == KubernetesMode::Pods {
-        finding = finding.remedy(
+        finding = finding.advise(restarts(
             "correct the selector or the namespace: in this mode, the selector matches pod labels",
-        );
+        ));
     }
     let shown = labels.into_iter().take(SHOWN);
     shown.fold(finding, |finding, label| finding.evidence("label", label))
@@ -123,7 +124,7 @@ fn no_match(answers: &KubernetesAnswers) -> Finding {
 fn no_pods(service: &str) -> Finding {
     let seen = "the service that the selector matches has no pods";
     Finding::new(Code::KubernetesNoMatch, Subject::Host(service.to_owned()), seen)
-        .remedy("start the application, or correct the selector in the service: it must match the labels of the pods")
+        .advise(restarts("start the application, or correct the selector in the service: it must match the labels of the pods"))
 }
 
 /// The endpoints of each service, which has several slices if there are many pods.
@@ -188,14 +189,14 @@ fn other_name(
             "the pod has no host name within the service, so its node has no name in this mode";
         let remedy = "run the nodes as a StatefulSet whose serviceName is the headless service, \
             or use the ip or dns mode";
-        return Some(finding(seen.to_owned()).remedy(remedy));
+        return Some(finding(seen.to_owned()).advise(restarts(remedy)));
     };
     let names = match names {
         Ok(names) => names,
         Err(error) => {
             let remedy =
                 "check the pod's log, and allow that port between the pods (network policies)";
-            return Some(finding(error.clone()).remedy(remedy));
+            return Some(finding(error.clone()).advise(restarts(remedy)));
         }
     };
     let members = names.iter().filter(|name| !is_tool(name));
@@ -213,7 +214,7 @@ fn other_name(
             names.join(", ")
         );
         let remedy = "remove the label that the service selects from the guest's pod";
-        return Some(finding(seen).remedy(remedy));
+        return Some(finding(seen).advise(restarts(remedy)));
     }
     let expected = match &answers.basename {
         Some(basename) => format!("no node {basename}@{host} runs there"),

@@ -6,6 +6,7 @@ use crate::NodeName;
 use crate::cluster::Library;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
+use crate::remedy::connects;
 use crate::survey::{Examined, Services};
 
 pub(super) fn findings(
@@ -30,7 +31,8 @@ pub(super) fn findings(
         found.extend(counting.map(|(library, users)| {
             let seen = format!("{library} on {} {}", users.join(", "), library.effect());
             let subject = Subject::Node(guest.clone());
-            let finding = Finding::new(Code::GuestCounted, subject, seen).remedy(library.remedy());
+            let finding =
+                Finding::new(Code::GuestCounted, subject, seen).advise(connects(library.remedy()));
             match library {
                 Library::Swarm => finding.hint(),
                 _ => finding,

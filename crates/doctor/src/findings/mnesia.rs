@@ -7,6 +7,7 @@ use super::majority::subject;
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
+use crate::remedy::connects;
 use crate::survey::{Examined, Matrix, Mnesia, Services, Topic};
 
 /// What the nodes say, by their names.
@@ -82,7 +83,7 @@ fn split(parts: &[Vec<NodeName>], nodes: &[Examined]) -> Option<Finding> {
         .filter(|node| members.contains(&node.node))
         .all(lists_all)
     {
-        finding.remedy.insert_str(0, "connect the nodes, and ");
+        finding.prepend(connects("connect the nodes, and "));
     }
     Some(finding)
 }

@@ -65,7 +65,6 @@ pub(super) use kubernetes::findings as of_kubernetes;
 pub(super) use mnesia::findings as of_mnesia;
 pub(super) use names::differs_from_releases;
 pub(super) use precautions::{Context, add_precautions};
-pub use precautions::{take_precaution, without_precaution};
 pub(super) use reckon::findings as of_reckon;
 pub(super) use secrets::{open_files, weak_secrets};
 pub(super) use stores::findings as of_stores;
@@ -285,6 +284,26 @@ mod tests {
         let here = [first.into(), DOCKER0.into()];
         assert!(!other.is_reached_at(&here));
         assert!(on("b@two", LOOPBACK, first).is_reached_at(&here));
+    }
+
+    /// The public ways to set a remedy take a bare text, which does not say what it does to a node.
+    #[test]
+    fn no_remedy_is_written_as_bare_text() {
+        let source = concat!(env!("CARGO_MANIFEST_DIR"), "/src");
+        for folder in ["findings", "findings/exesdb", "host"] {
+            for entry in std::fs::read_dir(format!("{source}/{folder}")).unwrap() {
+                let path = entry.unwrap().path();
+                let text = std::fs::read_to_string(&path).unwrap_or_default();
+                let code = text.split("#[cfg(test)]\nmod tests").next().unwrap();
+                let code = code.replace(".remedy()", "").replace("guess.remedy(", "");
+                assert!(
+                    !code.contains(".remedy")
+                        || path.ends_with("properties.rs")
+                        || path.ends_with("variations.rs"),
+                    "{path:?}"
+                );
+            }
+        }
     }
 
     /// A reader who searches for a code finds one file that detects it.

@@ -6,6 +6,7 @@ use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
 use crate::heartbeats::{HeardNode, Table};
+use crate::remedy::restarts;
 use crate::severity::Severity;
 use crate::survey::{Examined, Survey};
 
@@ -103,7 +104,7 @@ fn form_of_guest(guest: &Examined, members: &[Examined]) -> Option<Finding> {
     let seen = format!("this guest has a {own} name, but the members have {theirs} ones");
     let finding = other_form(&guest.node, seen)
         .means("it can connect to the members, but they cannot dial it")
-        .remedy(format!("give it a {theirs} name (--name)"));
+        .advise(restarts(format!("give it a {theirs} name (--name)")));
     let is_listed = members.iter().any(|node| node.lists(&guest.node));
     Some(if is_listed { finding.hint() } else { finding })
 }
@@ -137,7 +138,7 @@ fn long_without_dot(node: &NodeName, has_long: bool) -> Finding {
         .means(
             "it cannot connect to any node, because OTP requires a dot in the host of a long name",
         )
-        .remedy(remedy)
+        .advise(restarts(remedy))
 }
 
 /// Compares the form of the names: most nodes are right.

@@ -427,7 +427,7 @@ fn advice_that_can_merge_two_clusters_states_its_condition_first() {
                 let words = ["other nodes' cookie", "other nodes' secret", "Node.connect"];
                 let merges = words.iter().any(|words| finding.remedy.contains(words))
                     || finding.evidence.iter().any(|(step, _)| step == "delete");
-                let remedy = super::without_precaution(&finding.remedy);
+                let remedy = crate::without_precaution(&finding.remedy);
                 let has_condition = remedy.starts_with("if this is another cluster");
                 match scenario.may_be_two_clusters() {
                     true => merges && !has_condition,

@@ -15,7 +15,7 @@ use crate::dist::HandshakeError;
 use crate::epmd::{AskError, LookupError};
 use crate::finding::{Finding, Subject};
 use crate::node::ViaError;
-use crate::phrases::{GIVE_ALL_NODES, RELEASE_NODE, START_THAT_NODE_AS, erl_aflags};
+use crate::remedy::{Steps, connects, restarts};
 use crate::survey::{Examined, Obstacle, ProbeOutcome, Refused, Stage, Survey};
 use crate::tls::TlsError;
 
@@ -62,10 +62,10 @@ fn own_host_cut_off(survey: &Survey) -> Option<Finding> {
     let seen = format!("beamlink's own host seems to be cut off: {hosts} other hosts are silent");
     let finding = Finding::new(Code::HostSilent, subject(silent.clone()), seen)
         .means("this host has lost its network, or all of those hosts are down")
-        .remedy(
+        .advise(connects(
             "check this host's link, routes and firewall. If they work, check the other hosts. \
              Restart no node: the cluster may be running",
-        );
+        ));
     Some(finding)
 }
 
@@ -105,15 +105,15 @@ fn of_visit(node: &Examined, survey: &Survey) -> Option<Finding> {
             let mut finding = of_lookup(name, error, home, uses_epmd);
             if let Some(names @ [_, ..]) = survey.registered_instead.get(name).map(Vec::as_slice) {
                 finding.seen += &format!(", but {}", names.join(", "));
-                finding.remedy = format!(
+                finding = finding.advise(restarts(format!(
                     "start the node if it is down. If it runs under another name, start it as \
-                     {name} ({RELEASE_NODE}), or correct the name where it is configured"
-                );
+                     {name} (RELEASE_NODE), or correct the name where it is configured"
+                )));
                 // If long names are involved, warn that renaming the node may change its name from
                 // short to long, or back. Its present form is unknown, but a release has a short
                 // name by default.
                 if name.is_long() || survey.answering_members().any(|other| other.node.is_long()) {
-                    finding.remedy += &names::new_form(name.is_long());
+                    finding.append(restarts(names::new_form(name.is_long())));
                 }
             }
             finding
@@ -129,7 +129,7 @@ fn of_visit(node: &Examined, survey: &Survey) -> Option<Finding> {
             let seen = format!("no connection to {at}{source}: {kind}");
             match (of_tcp(*kind, given), node.reach.address) {
                 (Code::StalePort, Some(IpAddr::V6(_))) => {
-                    Finding::new(Code::PortClosed, subject, seen).remedy(LISTEN_ON_IPV6)
+                    Finding::new(Code::PortClosed, subject, seen).advise(restarts(LISTEN_ON_IPV6))
                 }
                 (code, _) => Finding::new(code, subject, seen),
             }
@@ -154,20 +154,20 @@ fn of_visit(node: &Examined, survey: &Survey) -> Option<Finding> {
                 .means(
                     "a node answers only to its own name, with the host spelled exactly the same",
                 )
-                .remedy(format!(
-                    "if you mean {got}, use the name {got}, or {START_THAT_NODE_AS} {name}. {}{}",
+                .advise(restarts(format!(
+                    "if you mean {got}, use the name {got}, or start that node as {name}. {}{}",
                     host_names::otherwise_dns(),
                     names::if_new_form(&node.real_name().unwrap_or(name.clone()), name.is_long())
-                ))
+                )))
         }
         Obstacle::Handshake(error @ HandshakeError::Closed(crate::dist::Stage::Status)) => {
             let seen = format!("the handshake at {at} failed: {error}");
             Finding::new(Code::HandshakeFailed, subject, seen)
                 .means("a program accepted the connection, and closed it without an answer")
-                .remedy(
+                .advise(connects(
                     "if the port is forwarded, compare its target with `epmd -names` on the \
                      node's host: the port can change at each start. Otherwise read the node's log",
-                )
+                ))
         }
         Obstacle::Handshake(error) => match of_handshake(error) {
             Some(code) => {
@@ -180,10 +180,10 @@ fn of_visit(node: &Examined, survey: &Survey) -> Option<Finding> {
             let seen = format!("connected at {at}: it answers a small call, but not one of 10 kB");
             Finding::new(Code::RpcFailed, subject, seen)
                 .means("the node works, but the network between it and here drops large packets")
-                .remedy(
+                .advise(connects(
                     "lower the MTU of this host's interface or tunnel (ip link set DEVICE mtu \
                      1280), or let ICMP \"fragmentation needed\" through",
-                )
+                ))
         }
         Obstacle::Silent => {
             let seen = format!("connected at {at}, but the {} got no answer", stage.name());
@@ -204,12 +204,9 @@ fn of_visit(node: &Examined, survey: &Survey) -> Option<Finding> {
 
 /// The remedy for a node that refuses connections over IPv6, although its EPMD, which listens on
 /// IPv4 and IPv6, has returned its port.
-const LISTEN_ON_IPV6: &str = concat!(
-    "start it with -proto_dist inet6_tcp (",
-    erl_aflags!(),
-    "; inet6_tls for TLS), because a node listens only on IPv4 by default. If it has that, check \
-     where it listens (ss -ltnp), and the firewall",
-);
+const LISTEN_ON_IPV6: &str = "start it with -proto_dist inet6_tcp (ERL_AFLAGS; inet6_tls for TLS), \
+    because a node listens only on IPv4 by default. If it has that, check where it listens (ss \
+    -ltnp), and the firewall";
 
 /// Whose port another node has tried.
 #[derive(Clone, Copy)]
@@ -243,7 +240,7 @@ pub(super) fn from_other_node(
     match code {
         Code::EpmdDown => {
             remedy = format!(
-                "{GIVE_ALL_NODES} the same ERL_EPMD_PORT or -erl_epmd_port. If they have it, and \
+                "give all nodes the same ERL_EPMD_PORT or -erl_epmd_port. If they have it, and \
                  EPMD listens on loopback only, {LISTEN_EVERYWHERE}. {OR_FIREWALL}"
             )
         }
@@ -261,20 +258,20 @@ pub(super) fn from_other_node(
         }
         _ => {}
     }
-    let finding = Finding::new(code, subject, seen).remedy(remedy);
+    let finding = Finding::new(code, subject, seen).advise(restarts(remedy));
     finding.means("the node runs and this command reaches it, but the other node cannot dial it")
 }
 
 /// The EPMD that another node has asked does not know a node that runs. `has_listed` says that it
 /// has listed other nodes, which rules out that something else has answered in its place.
 pub(super) fn unregistered(subject: Subject, seen: String, has_listed: bool) -> Finding {
-    let mut remedy = format!("{GIVE_ALL_NODES} the same ERL_EPMD_PORT, or the same -erl_epmd_port");
+    let mut remedy = "give all nodes the same ERL_EPMD_PORT, or the same -erl_epmd_port".to_owned();
     if !has_listed {
         remedy += &format!(". {OR_FIREWALL}");
     }
     Finding::new(Code::NodeUnknown, subject, seen)
         .means("the node runs, but it uses another EPMD or none")
-        .remedy(remedy)
+        .advise(restarts(remedy))
 }
 
 /// Returns the port at which the nodes dial each other, if they use no EPMD.
@@ -290,7 +287,7 @@ fn needs_no_epmd(name: &NodeName, port: u16) -> Finding {
         .means(format!(
             "that is fine: all nodes of this cluster listen on port {port}, and need no EPMD. But {name} was not examined"
         ))
-        .remedy(format!("specify its port: {name}={port}"))
+        .advise(connects(format!("specify its port: {name}={port}")))
         .hint()
 }
 
@@ -322,7 +319,7 @@ fn of_lookup(name: &NodeName, error: &LookupError, home: &[IpAddr], uses_epmd: b
             // Advise starting EPMD only if the address belongs to this host. Only here is it
             // certain that no EPMD is listening.
             if epmd.ip().is_loopback() || home.contains(&epmd.ip()) {
-                return finding.remedy(format!("{start}{without_epmd}"));
+                return finding.advise(connects(format!("{start}{without_epmd}")));
             }
             // For another host, advise checking the node and its EPMD settings instead. Each node
             // starts an EPMD itself, so starting one by hand hardly ever helps.
@@ -342,15 +339,15 @@ fn of_lookup(name: &NodeName, error: &LookupError, home: &[IpAddr], uses_epmd: b
                     "no EPMD runs at that port of the host, or it listens on loopback only. Other \
                      hosts cannot look up the ports of its nodes, so new connections fail",
                 )
-                .remedy(format!("{remedy}. {OR_FIREWALL}{without_epmd}"))
+                .advise(connects(format!("{remedy}. {OR_FIREWALL}{without_epmd}")))
         }
         (Code::EpmdDown, AskError::Closed { .. } | AskError::Malformed { .. }) => {
-            let remedy = format!("{}. {OR_FIREWALL}", finding.remedy);
-            finding.remedy(remedy)
+            let remedy = finding.code.steps() + connects(format!(". {OR_FIREWALL}"));
+            finding.advise(remedy)
         }
         (Code::EpmdSilent, _) => {
-            let remedy = format!("{}{without_epmd}", finding.remedy);
-            finding.remedy(remedy)
+            let remedy = finding.code.steps() + connects(without_epmd);
+            finding.advise(remedy)
         }
         _ => finding,
     }
@@ -373,7 +370,7 @@ fn epmd_on_loopback(name: &NodeName, address: &str) -> Finding {
             "ERL_EPMD_ADDRESS or systemd's epmd.socket keeps EPMD on loopback: nodes on other \
              hosts cannot look up the nodes on this host",
         )
-        .remedy(LISTEN_EVERYWHERE)
+        .advise(connects(LISTEN_EVERYWHERE))
 }
 
 fn place(node: &Examined) -> String {
@@ -492,7 +489,8 @@ fn of_refusal(refused: &Refused) -> Option<Finding> {
     let finding = match causes {
         Some(causes) => {
             let remedy = format!("run `beamlink doctor {node}` to find out which");
-            finding.means(causes).remedy(remedy)
+            let remedy = Steps::new(code.steps().effect(), remedy);
+            finding.means(causes).advise(remedy)
         }
         None => finding,
     };

@@ -7,6 +7,7 @@ use super::majority::subject;
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
+use crate::remedy::{connects, passive};
 use crate::survey::{ReckonAnswers, ReckonNode, Says};
 use beamlink_node::discovery::RECKON_TOLERANCE;
 
@@ -34,10 +35,9 @@ fn in_clear(node: &ReckonNode) -> Option<Finding> {
     if !is_ours {
         // The node's secret is not known to be ours, so it may belong to another cluster. Say so
         // before the remedy, because giving all nodes one secret would merge the two clusters.
-        finding.remedy = format!(
-            "if it is of another cluster, keep the secrets different. In its own cluster: {}",
-            finding.remedy
-        );
+        finding.prepend(passive(
+            "if it is of another cluster, keep the secrets different. In its own cluster: ",
+        ));
     }
     Some(finding)
 }
@@ -55,10 +55,10 @@ fn other_secret(nodes: &[ReckonNode]) -> Option<Finding> {
     let seen = "the gossip is not signed with this host's secret";
     let finding = Finding::new(Code::ReckonSecretDiffers, subject(others), seen);
     let finding = match with(true).count() {
-        0 => finding.remedy(
+        0 => finding.advise(connects(
             "no node has this host's secret: if this is your cluster, set \
              RECKON_DB_CLUSTER_SECRET here to the nodes' secret",
-        ),
+        )),
         same => finding.evidence("nodes with our secret", same),
     };
     Some(with(false).fold(finding, |finding, node| {
@@ -103,9 +103,9 @@ fn clocks(nodes: &[ReckonNode], here: &str) -> Vec<Finding> {
         let seen = format!("its clock is {} s {direction} {others}", error / 1000);
         let mut finding = Finding::new(Code::ReckonClockDiffers, subject, seen);
         if clocks.len() == 2 {
-            finding = finding.remedy(
+            finding = finding.advise(connects(
                 "either clock may be wrong: check both hosts (timedatectl), and enable NTP there",
-            );
+            ));
         }
         let name =
             |host: &Option<IpAddr>| host.map_or_else(|| here.to_owned(), |ip| ip.to_string());

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
+use crate::remedy::connects;
 use crate::{Cookie, GossipSecret};
 
 /// Shorter secrets can be guessed by trying them all.
@@ -23,7 +24,7 @@ pub(crate) fn open_files(files: &[(&Path, u32)], host: &Subject) -> Vec<Finding>
     let finding = |(path, mode): &(&Path, u32)| {
         let seen = format!("the mode of {} is {mode:04o}", path.display());
         Finding::new(Code::SecretFileMode, host.clone(), seen)
-            .remedy(beamlink_wire::host::secret_file::chmod(path))
+            .advise(connects(beamlink_wire::host::secret_file::chmod(path)))
     };
     open.map(finding).collect()
 }

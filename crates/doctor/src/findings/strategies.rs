@@ -16,7 +16,7 @@ use super::names::if_new_form;
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
-use crate::phrases::{NOTHING, OTHERWISE, RELEASE_NODE, START_THAT_NODE_AS, erl_aflags};
+use crate::remedy::{connects, restarts};
 use crate::severity::Severity;
 use crate::survey::{Belonging, Examined, ProbeOutcome, Stage, Survey, Wants, Wish, judge};
 
@@ -163,7 +163,7 @@ fn name_who_wants(cause: &mut Finding, survey: &Survey) {
     let by = format!("{}, by its {wish}", node.node);
     cause.evidence.push(("wanted by".to_owned(), by));
     if may_be_virtual(node, wish, survey) {
-        cause.remedy = format!("{HEADLESS}. Otherwise {}", cause.remedy);
+        cause.prepend(connects(format!("{HEADLESS}. Otherwise ")));
     }
 }
 
@@ -295,9 +295,9 @@ fn broken(node: &Examined, wish: &Wish, is_apart: bool) -> Option<Finding> {
                 true => {
                     format!("{remedy}. If the application connects the nodes itself, check that")
                 }
-                false => format!("{NOTHING}, if it needs no discovery. {OTHERWISE} {remedy}"),
+                false => format!("nothing, if it needs no discovery. Otherwise {remedy}"),
             };
-            (finding.remedy(remedy), is_apart)
+            (finding.advise(restarts(remedy)), is_apart)
         }
         Wants::Unexamined if wish.runs || !is_apart => (
             new(Code::StrategyUnexamined, format!("it has the {wish}")),
@@ -308,26 +308,24 @@ fn broken(node: &Examined, wish: &Wish, is_apart: bool) -> Option<Finding> {
                 "correct the query, or the name servers of the node's host (/etc/resolv.conf). If \
                  both are right, {UNREADY}"
             );
-            (failed(why).remedy(remedy), is_needed)
+            (failed(why).advise(restarts(remedy)), is_needed)
         }
         Wants::Failed(why) => (failed(why), is_needed),
         Wants::Forbidden(why) => {
             let remedy = "bind a Role to the pod's service account that allows `list` for \
                           endpoints, or for pods if kubernetes_ip_lookup_mode is :pods";
-            (failed(why).remedy(remedy), is_needed)
+            (failed(why).advise(restarts(remedy)), is_needed)
         }
         Wants::Unready(why) => {
             let remedy = "set publishNotReadyAddresses: true in a service that only the cluster \
                           uses, so that pods find each other before they are ready";
-            (failed(why).remedy(remedy), is_needed)
+            (failed(why).advise(restarts(remedy)), is_needed)
         }
         Wants::Named(_) | Wants::Addresses(_) | Wants::Present(_) if !lists_others => {
             let seen = format!("its {wish} lists no other node");
             let remedy = match is_apart {
-                true => "add the other nodes to that list".to_owned(),
-                false => format!(
-                    "{NOTHING}, if it is the only node. {OTHERWISE} add the others to that list"
-                ),
+                true => "add the other nodes to that list",
+                false => "nothing, if it is the only node. Otherwise add the others to that list",
             };
             let is_in_kubernetes = wish.strategy.starts_with("Kubernetes")
                 || node
@@ -336,10 +334,10 @@ fn broken(node: &Examined, wish: &Wish, is_apart: bool) -> Option<Finding> {
                     .any(|facts| facts.environment.is_in_kubernetes());
             let remedy = match wish.asks_dns() && is_in_kubernetes {
                 true => format!("{remedy}. Note that {UNREADY}"),
-                false => remedy,
+                false => remedy.to_owned(),
             };
             (
-                new(Code::StrategyListsNobody, seen).remedy(remedy),
+                new(Code::StrategyListsNobody, seen).advise(restarts(remedy)),
                 is_apart,
             )
         }
@@ -371,7 +369,7 @@ fn wrong_name(node: &Examined, wish: &Wish, name: &NodeName, survey: &Survey) ->
     let address = name.host().parse::<IpAddr>().ok();
     let proto_dist = match (facts.has_family_of(name), facts.uses_ipv6()) {
         (true, _) => "",
-        (false, false) => concat!(", and with -proto_dist inet6_tcp (", erl_aflags!(), ")"),
+        (false, false) => ", and with -proto_dist inet6_tcp (ERL_AFLAGS)",
         (false, true) => ", and without -proto_dist inet6_tcp",
     };
     let host = match address {
@@ -382,7 +380,7 @@ fn wrong_name(node: &Examined, wish: &Wish, name: &NodeName, survey: &Survey) ->
     let form = if name.is_long() { "name" } else { "sname" };
     let rename = format!(
         "start each node under the name that is dialled{proto_dist}, in rel/env.sh.eex: \
-         export RELEASE_DISTRIBUTION={form} {RELEASE_NODE}={}@{host}",
+         export RELEASE_DISTRIBUTION={form} RELEASE_NODE={}@{host}",
         quoted(name.name())
     );
     let (why, remedy) = if name.is_long() != own.is_long() {
@@ -411,13 +409,16 @@ fn wrong_name(node: &Examined, wish: &Wish, name: &NodeName, survey: &Survey) ->
             && (!is_loopback(real.host()) || is_on_its_host && real != *own);
         let remedy = match wish.wants {
             Wants::Addresses(_) => rename,
-            _ if can_dial => format!("list {real} in its place, or {START_THAT_NODE_AS} {name}"),
-            _ => format!("{START_THAT_NODE_AS} {name}"),
+            _ if can_dial => format!("list {real} in its place, or start that node as {name}"),
+            _ => format!("start that node as {name}"),
         } + &if_new_form(&real, name.is_long());
         (format!("the node there is called {real}"), remedy)
     };
     let seen = format!("its {wish} dials {name}, but {why}");
-    Some(Finding::new(Code::StrategyWrongNames, Subject::Node(own.clone()), seen).remedy(remedy))
+    Some(
+        Finding::new(Code::StrategyWrongNames, Subject::Node(own.clone()), seen)
+            .advise(restarts(remedy)),
+    )
 }
 
 /// Finds the nodes whose strategies dial only once, when the node starts. That is a fault if two
@@ -444,19 +445,21 @@ fn never_retrying(survey: &Survey, has_cause: bool) -> Option<Finding> {
     let seen = format!("the {wish} dials only when its node starts");
     let mut finding = Finding::new(Code::StrategyNeverRetries, subject, seen);
     if is_local {
-        finding = finding.remedy("use a strategy that tries again, such as Gossip");
+        finding = finding.advise(restarts("use a strategy that tries again, such as Gossip"));
     }
     if wish.is_outdated {
         finding.seen = format!("in this version of libcluster, the {wish} never redials a node");
-        finding.remedy = match wish.strategy.as_str() {
-            "Epmd" => format!("upgrade libcluster to 3.6.1, and {}", finding.remedy),
-            _ => "upgrade libcluster to 3.6.1".to_owned(),
-        };
+        match wish.strategy.as_str() {
+            "Epmd" => finding.prepend(restarts("upgrade libcluster to 3.6.1, and ")),
+            _ => finding = finding.advise(restarts("upgrade libcluster to 3.6.1")),
+        }
     }
     match apart {
         Some((node, other)) => {
             finding.seen += &format!(", and {} is not connected to {other}", node.node);
-            finding.remedy += ". Until the next start, connect the two by hand (Node.connect/1)";
+            finding.append(connects(
+                ". Until the next start, connect the two by hand (Node.connect/1)",
+            ));
             Some(finding)
         }
         // This is not the cause of a missing connection, so give only a hint. Omit even that for
@@ -482,18 +485,18 @@ fn alone(node: &Examined, survey: &Survey) -> Option<Finding> {
     let new = |seen| Finding::new(Code::NodeAlone, Subject::Node(node.node.clone()), seen);
     if node.gossips() {
         let finding = new("it runs libcluster's Gossip, and has no peer".to_owned());
-        return Some(finding.remedy(format!(
+        return Some(finding.advise(restarts(format!(
             "if another node runs, name both: beamlink doctor NODE NODE. Most likely then, {}. If \
              none runs, start another",
             delivery::remedy(survey)
-        )));
+        ))));
     }
     let mut wishes = node.wishes(&survey.services);
     let (wish, name) = wishes.find_map(|wish| Some((wish, missing(node, wish).next()?)))?;
     let finding = new(format!("its {wish} dials {name}, and it has no peer"));
     let (own, name) = (quoted(node.node.as_str()), quoted(name.as_str()));
     let finding = finding.means("it cannot reach the nodes that it dials");
-    Some(finding.remedy(format!("run `beamlink doctor {own} {name}`")))
+    Some(finding.advise(restarts(format!("run `beamlink doctor {own} {name}`"))))
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use super::majority::subject;
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::Finding;
-use crate::phrases::NEXT_START;
+use crate::remedy::{passive, restarts};
 use crate::survey::{Cause, Examined, Services, Topic};
 
 /// Returns one finding for each cause that has left a question unanswered, with all nodes that it
@@ -36,21 +36,23 @@ pub(super) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
         match cause {
             Cause::NoAnswer => finding,
             Cause::NoScript | Cause::Failed => {
-                finding.remedy("compare these values on the nodes themselves")
+                finding.advise(passive("compare these values on the nodes themselves"))
             }
-            Cause::NoCrypto => finding.remedy(
+            Cause::NoCrypto => finding.advise(passive(
                 "compare these values on the nodes themselves. To let the doctor do that, include \
                  the application crypto and the OpenSSL library in their next release",
-            ),
-            Cause::NoAtoms => finding.remedy(format!(
-                "compare these values on the nodes themselves. To let the doctor do that, give \
-                 them a higher limit of atoms (+t) for their {NEXT_START}"
             )),
-            Cause::NoCookie => finding.remedy(
+            Cause::NoAtoms => finding.advise(restarts(
+                "compare these values on the nodes themselves. To let the doctor do that, give \
+                 them a higher limit of atoms (+t) for their next start",
+            )),
+            Cause::NoCookie => finding.advise(passive(
                 "compare these values on the nodes themselves. To let the doctor do that, give the \
                  cluster a secret cookie, as docs/OPERATIONS.md describes",
-            ),
-            Cause::OtherKey => finding.remedy("run the doctor again, with the current cookie"),
+            )),
+            Cause::OtherKey => {
+                finding.advise(passive("run the doctor again, with the current cookie"))
+            }
         }
     });
     found.collect()

@@ -12,8 +12,9 @@ use super::guess::{
 };
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
-use crate::findings::{is_of_connected_node, is_of_odd_node, without_precaution};
+use crate::findings::{is_of_connected_node, is_of_odd_node};
 use crate::node::Visitor;
+use crate::remedy::restarts;
 use crate::survey::Examined;
 use crate::tls::Tls;
 use crate::{Cookie, NodeName};
@@ -128,7 +129,6 @@ fn explain(
         };
         let mut fitting = fitting.iter();
         let is_odd = is_of_odd_node(finding);
-        let mut remedy = None;
         match fitting.find(|(node, _)| is_about(finding, node, &all)) {
             // If the finding is about the only node that has our cookie, keep its remedy. The
             // remedy of the guess would change the other nodes instead.
@@ -136,22 +136,14 @@ fn explain(
             None if is_odd => finding.means = format!("only this node has the cookie from {place}"),
             Some((node, guess)) => {
                 finding.means = guess.means(node, place);
-                remedy = Some(guess.remedy(is_ours));
+                finding.revise(|remedy| remedy.steps = guess.remedy(is_ours));
             }
             None => finding.means = unknown_means(place, is_ours),
         }
-        // Replace only the finding's own remedy, and keep the text around it, such as the advice to
-        // save ExESDB's events first.
-        let usual = match finding.remedy.contains(finding.code.remedy()) {
-            true => finding.code.remedy().to_owned(),
-            false => without_precaution(&finding.remedy).to_owned(),
-        };
-        let mut remedy = remedy.unwrap_or_else(|| usual.clone());
         if has_dash(own) {
             finding.means.push_str(DASH_MEANS);
-            remedy = format!("{DASH_REMEDY}. Otherwise {remedy}");
+            finding.prepend(restarts(format!("{DASH_REMEDY}. Otherwise ")));
         }
-        finding.remedy = finding.remedy.replace(&usual, &remedy);
     }
 }
 
@@ -176,9 +168,8 @@ mod tests {
         crate::findings::add_precautions(&mut found, &[], &Default::default(), context);
         let guess = guesses(&own, &places).remove(0);
         explain(&mut found, &own, &places, &[(node, guess.clone())]);
-        let precaution = crate::take_precaution(&mut found).unwrap();
-        assert!(precaution.starts_with("first save the events"));
-        assert!(found[0].remedy.ends_with(&guess.remedy(true)));
+        assert!(found[0].remedy.starts_with("first save the events"));
+        assert!(found[0].remedy.ends_with(&guess.remedy(true).to_string()));
     }
 
     #[test]

@@ -2,6 +2,7 @@
 //! our cookie.
 
 use super::CookieSource;
+use crate::remedy::{Steps, passive, restarts};
 use crate::{Cookie, NodeName};
 
 /// A cookie that a node may have, and the reason.
@@ -117,29 +118,29 @@ impl Guess {
     }
 
     /// Says what to do. `is_ours` is whether no node accepts our cookie, so that ours is the wrong one.
-    pub(super) fn remedy(&self, is_ours: bool) -> String {
+    pub(super) fn remedy(&self, is_ours: bool) -> Steps {
         match &self.cause {
-            Cause::Place(place) if is_ours && place.starts_with('/') => {
-                format!("give this command that cookie: --cookie-file {place}")
+            Cause::Place(place) if is_ours && place.starts_with('/') => passive(format!(
+                "give this command that cookie: --cookie-file {place}"
+            )),
+            Cause::Place(place) if is_ours => {
+                passive(format!("give this command the cookie from {place}"))
             }
-            Cause::Place(place) if is_ours => format!("give this command the cookie from {place}"),
-            Cause::Place(place) if place.ends_with(RELEASE_COOKIE) => {
+            Cause::Place(place) if place.ends_with(RELEASE_COOKIE) => restarts(
                 "start that release with the RELEASE_COOKIE of the others: without it, each \
-                 release uses the cookie that `mix release` generated"
-                    .to_owned()
-            }
-            Cause::Place(_) => "give it the other nodes' cookie, and restart it".to_owned(),
+                 release uses the cookie that `mix release` generated",
+            ),
+            Cause::Place(_) => restarts("give it the other nodes' cookie, and restart it"),
             Cause::CutAtHash => {
-                "put the cookie in quotes in vm.args, and restart the node".to_owned()
+                restarts("put the cookie in quotes in vm.args, and restart the node")
             }
             Cause::TheirQuotes | Cause::OurQuotes => {
-                "remove the quotes in that file, and start the container again".to_owned()
+                restarts("remove the quotes in that file, and start the container again")
             }
-            Cause::TheirReturn | Cause::OurReturn => {
-                "save that file with Unix line endings, and restart the programs that read it"
-                    .to_owned()
-            }
-            Cause::Encoding => "use a cookie of ASCII letters and digits on all nodes".to_owned(),
+            Cause::TheirReturn | Cause::OurReturn => restarts(
+                "save that file with Unix line endings, and restart the programs that read it",
+            ),
+            Cause::Encoding => restarts("use a cookie of ASCII letters and digits on all nodes"),
         }
     }
 }
@@ -221,7 +222,7 @@ mod tests {
             let guess = guess.unwrap();
             let said = guess.means(&node, "env RELEASE_COOKIE");
             assert!(said.contains(means), "{said}");
-            assert!(guess.remedy(true).contains(remedy), "{said}");
+            assert!(guess.remedy(true).to_string().contains(remedy), "{said}");
         }
     }
 
@@ -230,11 +231,16 @@ mod tests {
         let own = Cookie::new("monster");
         let made = source("/opt/app/releases/COOKIE", "made");
         let guess = guesses(&own, &[made]).remove(0);
-        let remedy = guess.remedy(true);
+        let remedy = guess.remedy(true).to_string();
         assert!(
             remedy.ends_with("--cookie-file /opt/app/releases/COOKIE"),
             "{remedy}"
         );
-        assert!(guess.remedy(false).contains("RELEASE_COOKIE of the others"));
+        assert!(
+            guess
+                .remedy(false)
+                .to_string()
+                .contains("RELEASE_COOKIE of the others")
+        );
     }
 }

@@ -2,7 +2,7 @@
 
 use beamlink::probe::{Group, Problem, Resource};
 
-use super::{Here, Parts};
+use super::{Here, Parts, live, restart};
 use crate::cli::inspect::account::{bytes, group, percent};
 use crate::cli::units::time;
 
@@ -71,7 +71,7 @@ impl Here<'_> {
         } else {
             NEAR
         };
-        Some((title, seen, remedy))
+        Some((title, seen, restart(remedy)))
     }
 
     pub(super) fn descriptors(&self, problem: &Problem) -> Option<Parts> {
@@ -93,7 +93,7 @@ impl Here<'_> {
         Some((
             NEAR,
             [head].into_iter().chain(ports(owners)).collect(),
-            remedy,
+            restart(remedy),
         ))
     }
 
@@ -113,10 +113,6 @@ impl Here<'_> {
         let left = seconds_left.map(|it| format!("the limit is reached in {}", time(it)));
         let remedy = "free what the account lists first, or what other programs hold, or add \
                       memory. At that limit the kernel may kill the node, without a crash dump";
-        Some((
-            NEAR,
-            [head].into_iter().chain(left).collect(),
-            remedy.to_owned(),
-        ))
+        Some((NEAR, [head].into_iter().chain(left).collect(), live(remedy)))
     }
 }

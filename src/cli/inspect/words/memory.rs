@@ -2,7 +2,7 @@
 
 use beamlink::probe::{Problem, SpikeKind};
 
-use super::{Here, Parts, with_example};
+use super::{Here, Parts, live, restart, with_example};
 use crate::cli::inspect::account::{bytes, group, one, percent};
 use crate::cli::units::{amount, time};
 
@@ -36,7 +36,7 @@ impl Here<'_> {
                      the binaries, or parts of them that need :binary.copy/1",
             self.apply("garbage_collect", process, "")
         );
-        Some(("Many binaries", vec![seen], remedy))
+        Some(("Many binaries", vec![seen], live(remedy)))
     }
 
     pub(super) fn table(&self, problem: &Problem) -> Option<Parts> {
@@ -75,7 +75,7 @@ impl Here<'_> {
         } else {
             "Large ETS table"
         };
-        Some((title, seen, remedy.to_owned()))
+        Some((title, seen, live(remedy)))
     }
 
     pub(super) fn memory(&self, problem: &Problem) -> Option<Parts> {
@@ -89,7 +89,11 @@ impl Here<'_> {
         let head = format!("{size} ({}) belong to {name}", percent(*share));
         let look = self.inspect(&processes.group.example, "");
         let remedy = format!("look at {look}. To tell a leak from a steady size, {COMPARE}");
-        Some(("Much memory", with_example(head, &processes.group), remedy))
+        Some((
+            "Much memory",
+            with_example(head, &processes.group),
+            live(remedy),
+        ))
     }
 
     pub(super) fn other_memory(&self, problem: &Problem) -> Option<Parts> {
@@ -114,8 +118,10 @@ impl Here<'_> {
                  or tables that were not read may hold",
                 bytes(*binaries)
             );
-            let remedy = "look for sockets with a large option `buffer`, large persistent terms, \
-                          long mailboxes and private tables";
+            let remedy = live(
+                "look for sockets with a large option `buffer`, large persistent terms, \
+                          long mailboxes and private tables",
+            );
             (cause, remedy)
         } else if *processes > other {
             let cause = format!(
@@ -124,31 +130,34 @@ impl Here<'_> {
             );
             (
                 cause,
-                "look for needless timers and monitors, and for a very high +P",
+                restart("look for needless timers and monitors, and for a very high +P"),
             )
         } else if *persistent_terms > other / 2 {
             let cause = format!("{} are persistent terms", bytes(*persistent_terms));
-            (cause, "erase those that are no longer needed")
+            (cause, live("erase those that are no longer needed"))
         } else if let Some(origin) = origin {
             let least = bytes(*origin_bytes);
             let cause = format!("the NIF or driver {origin} has allocated at least {least}");
             (
                 cause,
-                "find the code that uses it, and keep fewer of its objects open",
+                live("find the code that uses it, and keep fewer of its objects open"),
             )
         } else if *port_limit > other / 32 {
             let cause = format!("most is the table for up to {port_limit} ports");
-            (cause, "restart with a lower limit, such as +Q 65536")
+            (
+                cause,
+                restart("restart with a lower limit, such as +Q 65536"),
+            )
         } else {
             let cause = "NIFs, drivers, the buffers of ports or monitors may hold it".to_owned();
-            (cause, COMPARE)
+            (cause, live(COMPARE))
         };
         let head = format!("{} belong to no process or table: {cause}", bytes(*all));
         let owner = port_owner.as_ref().filter(|_| *binaries > all / 3);
         let owner = owner
             .map(|owner| format!("if it is sockets: {} has {} ports", owner.name, owner.count));
         let seen = [head].into_iter().chain(owner).collect();
-        Some(("Much memory", seen, remedy.to_owned()))
+        Some(("Much memory", seen, remedy))
     }
 
     pub(super) fn unused_memory(&self, problem: &Problem) -> Option<Parts> {
@@ -159,7 +168,7 @@ impl Here<'_> {
         let seen = format!("the node is {resident} resident, but uses only {used}");
         let remedy = "look again in a minute. If it stays, a past peak has fragmented the \
                               allocators, or native code has allocated the rest";
-        Some(("Unexplained resident memory", vec![seen], remedy.to_owned()))
+        Some(("Unexplained resident memory", vec![seen], live(remedy)))
     }
 
     pub(super) fn spike(&self, problem: &Problem) -> Option<Parts> {
@@ -195,9 +204,9 @@ impl Here<'_> {
                     seen += &format!(", somewhere between {begin} and {end}");
                 }
                 let remedy = "shorten its native calls, or check whether the host paused the node";
-                return Some(("Spike", vec![seen], remedy.to_owned()));
+                return Some(("Spike", vec![seen], live(remedy)));
             }
         };
-        Some(("Spike", with_example(head, process), remedy.to_owned()))
+        Some(("Spike", with_example(head, process), live(remedy)))
     }
 }

@@ -2,7 +2,7 @@
 
 use beamlink::probe::{Problem, ProcessRef, Queue};
 
-use super::{Here, Parts, with_example, with_stack};
+use super::{Here, Parts, live, restart, with_example, with_stack};
 use crate::cli::inspect::account::{awaited, bytes, counted, group, trend, unaccepted};
 use crate::cli::units::time;
 
@@ -34,7 +34,7 @@ impl Here<'_> {
         };
         let remedy = format!("replace one of these calls with a cast. {recovery}");
         let chain: Vec<_> = cycle.iter().chain(cycle.first()).collect();
-        Some(("Deadlock", self.chain(&chain), remedy))
+        Some(("Deadlock", self.chain(&chain), live(remedy)))
     }
 
     pub(super) fn mailbox(&self, problem: &Problem) -> Option<Parts> {
@@ -86,7 +86,7 @@ impl Here<'_> {
         } else {
             "Long mailbox"
         };
-        Some((title, seen, remedy))
+        Some((title, seen, live(remedy)))
     }
 
     fn silent_callee(&self, problem: &Problem) -> Option<Parts> {
@@ -108,7 +108,7 @@ impl Here<'_> {
         Some((
             "Blocked call",
             [vec![head], self.chain(&chain)].concat(),
-            remedy,
+            live(remedy),
         ))
     }
 
@@ -163,7 +163,7 @@ impl Here<'_> {
             false => "move the slow work out of it, or spread it over several processes",
         };
         let remedy = format!("{advice}. {} shows more", self.inspect(slow, ""));
-        Some(("Blocked call", seen, remedy))
+        Some(("Blocked call", seen, live(remedy)))
     }
 
     pub(super) fn connection(&self, problem: &Problem) -> Option<Parts> {
@@ -190,7 +190,7 @@ impl Here<'_> {
                      the buffer with the flag +zdbbl",
             self.command("doctor", "")
         );
-        Some(("Full connection", seen, remedy))
+        Some(("Full connection", seen, restart(remedy)))
     }
 
     pub(super) fn backlog(&self, problem: &Problem) -> Option<Parts> {
@@ -206,7 +206,7 @@ impl Here<'_> {
                      max_connections, or has lost its acceptors: {}",
             self.command("inspect", " --tree")
         );
-        Some(("Connections are not accepted", seen, remedy))
+        Some(("Connections are not accepted", seen, live(remedy)))
     }
 
     pub(super) fn queue(&self, problem: &Problem) -> Option<Parts> {
@@ -262,6 +262,6 @@ impl Here<'_> {
                 ),
             ),
         };
-        Some((title, seen, remedy))
+        Some((title, seen, live(remedy)))
     }
 }

@@ -3,7 +3,7 @@
 use beamlink::doctor::Code;
 use beamlink::probe::{NOTABLE_COLLECTION, Problem, Work};
 
-use super::{Here, Parts, with_example, with_stack};
+use super::{Here, Parts, live, restart, with_example, with_stack};
 use crate::cli::inspect::account::{bytes, doing, failing, group, one, percent};
 
 /// Returns the lines for the function in which most processes were running, and names the others.
@@ -49,7 +49,7 @@ impl Here<'_> {
             "fix the cause of the exit. {logs} shows crashes, but Elixir logs no exit with \
              :normal or :shutdown"
         );
-        Some(("Crash loop", seen, remedy))
+        Some(("Crash loop", seen, live(remedy)))
     }
 
     pub(super) fn errors(&self, problem: &Problem) -> Option<Parts> {
@@ -68,7 +68,7 @@ impl Here<'_> {
         } else {
             "Error events"
         };
-        Some((title, vec![failing(errors)], remedy))
+        Some((title, vec![failing(errors)], live(remedy)))
     }
 
     pub(super) fn busy(&self, problem: &Problem) -> Option<Parts> {
@@ -117,7 +117,7 @@ impl Here<'_> {
             None if work.is_empty() => format!("watch {}", self.look_at(&[])),
             None => "make that function faster, or run less of it at once".to_owned(),
         };
-        Some(("Busy", seen, remedy))
+        Some(("Busy", seen, live(remedy)))
     }
 
     pub(super) fn busy_process(&self, problem: &Problem) -> Option<Parts> {
@@ -149,7 +149,7 @@ impl Here<'_> {
             "move work or data out of it, or spread that over several processes. {} shows more",
             self.inspect(process, "")
         );
-        Some(("Busy process", seen, remedy))
+        Some(("Busy process", seen, live(remedy)))
     }
 
     pub(super) fn long_wait(&self, problem: &Problem) -> Option<Parts> {
@@ -174,7 +174,7 @@ impl Here<'_> {
              more",
             self.inspect(&work.processes.example, "")
         );
-        Some(("Always waiting", seen, remedy))
+        Some(("Always waiting", seen, live(remedy)))
     }
 
     pub(super) fn throttled(&self, problem: &Problem) -> Option<Parts> {
@@ -184,7 +184,7 @@ impl Here<'_> {
         let share = percent(*share);
         let seen = format!("the container has used up its CPU quota in {share} of periods");
         let remedy = "raise the quota, or run fewer schedulers with the flag +S";
-        Some(("CPU throttling", vec![seen], remedy.to_owned()))
+        Some(("CPU throttling", vec![seen], restart(remedy)))
     }
 
     pub(super) fn mnesia_partition(&self, problem: &Problem) -> Option<Parts> {
@@ -198,7 +198,7 @@ impl Here<'_> {
             Code::MnesiaSplit.remedy(),
             self.command("doctor", "")
         );
-        Some(("Mnesia is partitioned", vec![seen], remedy))
+        Some(("Mnesia is partitioned", vec![seen], live(remedy)))
     }
 
     pub(super) fn unreadable(&self, problem: &Problem) -> Option<Parts> {
@@ -211,7 +211,7 @@ impl Here<'_> {
         );
         let tree = self.inspect(supervisor, " --tree");
         let remedy = format!("check for restarts yourself: {tree}");
-        Some(("Supervisor not examined", vec![seen], remedy))
+        Some(("Supervisor not examined", vec![seen], live(remedy)))
     }
 
     pub(super) fn not_examined(&self, problem: &Problem) -> Option<Parts> {
@@ -220,7 +220,7 @@ impl Here<'_> {
         };
         let seen = format!("{}: {}", gap.part, gap.reason);
         let remedy = format!("try again: {}", self.command("inspect", ""));
-        Some(("Not examined", vec![seen], remedy))
+        Some(("Not examined", vec![seen], live(remedy)))
     }
 
     pub(super) fn schedulers(&self, problem: &Problem) -> Option<Parts> {
@@ -239,25 +239,31 @@ impl Here<'_> {
             "dirty_cpu" => (
                 "Dirty CPU schedulers are full",
                 "dirty CPU scheduler",
-                "limit how many processes call this function at once, or shorten its work. The \
+                live(
+                    "limit how many processes call this function at once, or shorten its work. The \
                  garbage collection of large processes waits for these schedulers, too",
+                ),
             ),
             "dirty_io" => (
                 "Dirty I/O schedulers are full",
                 "dirty I/O scheduler",
-                "check the disk, or whatever this function waits for. The flag +SDio adds \
+                restart(
+                    "check the disk, or whatever this function waits for. The flag +SDio adds \
                  schedulers",
+                ),
             ),
             _ if *is_stuck => (
                 "Stuck scheduler",
                 "scheduler",
-                "move the long call to a dirty scheduler. If it never returns, only a restart of \
+                restart(
+                    "move the long call to a dirty scheduler. If it never returns, only a restart of \
                  the node helps",
+                ),
             ),
             _ => (
                 "Overloaded schedulers",
                 "scheduler",
-                "limit how much of this work runs at once, or give the node more cores",
+                live("limit how much of this work runs at once, or give the node more cores"),
             ),
         };
         let time = if *is_stuck {
@@ -283,6 +289,6 @@ impl Here<'_> {
             }
         }
         seen.extend(hot_functions(work));
-        Some((title, seen, advice.to_owned()))
+        Some((title, seen, advice))
     }
 }

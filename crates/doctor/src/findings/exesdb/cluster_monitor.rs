@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::NodeName;
 use crate::cluster::exesdb::fix_command;
 use crate::cluster::exesdb::store::{listed, too_many_guests};
-use crate::code::Code;
+use crate::code::{Code, STOP_WRITES};
 use crate::finding::Finding;
 use crate::findings::majority::{answered, subject};
 use crate::is_of_guest;
-use crate::phrases::STOP_WRITES;
+use crate::remedy::{Purpose, Steps, passive};
 use crate::severity::Severity;
 use crate::survey::{Examined, Facts, Services};
 
@@ -41,14 +41,16 @@ pub(crate) fn finding(
     if let Some(fault) = too_many_guests(visible.filter(is_guest)) {
         finding.severity = Severity::Fault;
         finding.seen = format!("THE STORE IS AT RISK: {fault}. {}", finding.seen);
-        finding.remedy += ". Run that command now, before you stop any guest or node";
+        finding.append(passive(
+            ". Run that command now, before you stop any guest or node",
+        ));
     }
-    Some(finding.evidence("command", command))
+    Some(finding.command(Purpose::Fix, command))
 }
 
-/// Returns the advice to stop the writes. It begins with the commands that fix the running nodes,
-/// unless all are known to have the fix, because each writer that leaves crashes the monitor.
-pub(super) fn stop_writes(all: &[Examined], services: &BTreeMap<NodeName, Services>) -> String {
+/// Returns the sentences on stopping the writes. The first has the commands that fix the running
+/// nodes, unless all are known to have the fix, because a writer that leaves crashes the monitor.
+pub(super) fn stop_writes(all: &[Examined], services: &BTreeMap<NodeName, Services>) -> Vec<Steps> {
     let is_fixed = |node: &Examined| {
         let gateway = services.get(&node.node).map(|services| &services.gateway);
         matches!(gateway, Some(Ok(Some(gateway))) if !gateway.has_defect)
@@ -68,14 +70,16 @@ pub(super) fn stop_writes(all: &[Examined], services: &BTreeMap<NodeName, Servic
             targets.push(node);
         }
     }
-    if targets.is_empty() {
-        return STOP_WRITES.to_owned();
-    }
     let commands = targets
         .iter()
-        .map(|target| format!("`{}`", fix_command(&target.node)));
-    let commands = Vec::from_iter(commands).join(" and ");
-    format!("fix the running nodes with {commands}. Then {STOP_WRITES}")
+        .map(|target| passive("").command(fix_command(&target.node)));
+    match commands.reduce(|all, next| all.text(" and ") + next) {
+        None => vec![passive(STOP_WRITES)],
+        Some(commands) => vec![
+            passive("fix the running nodes with ") + commands,
+            passive(format!("Then {STOP_WRITES}")),
+        ],
+    }
 }
 
 #[cfg(test)]

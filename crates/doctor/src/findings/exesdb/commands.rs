@@ -11,7 +11,7 @@ use beamlink_wire::shell::quoted;
 
 use crate::NodeName;
 use crate::cluster::exesdb::store::Side;
-use crate::phrases::{WAIT_COMMAND, WHERE_N_IS};
+use crate::remedy::CommandLine;
 use crate::term::{Atom, Term};
 
 /// Returns `template` as one line, without its comments, and with each `<%= name %>` replaced by
@@ -85,7 +85,7 @@ pub(super) fn remove(store: &str, node: &NodeName, gone: &NodeName) -> String {
 /// Returns a command line that exports the replica on `node` once more, and then deletes it. The
 /// commands fail unless `node` is connected to `kept`, whose store it must join afterwards. They do
 /// not use `khepri_cluster:reset/1`, which would wait forever if `side` has no leader.
-pub(super) fn delete(store: &str, node: &NodeName, kept: &NodeName, side: &Side) -> String {
+pub(super) fn delete(store: &str, node: &NodeName, kept: &NodeName, side: &Side) -> CommandLine {
     let (export, store, kept) = (export(store, node), atom(store), atom(kept.as_str()));
     let step = |code: &str| {
         let template = include_str!("commands/if_connected.exs.eex");
@@ -97,9 +97,9 @@ pub(super) fn delete(store: &str, node: &NodeName, kept: &NodeName, side: &Side)
     let delete = ":ok = :ra.force_delete_server(:khepri, own)";
     let leave = step(&format!("{leave}; {delete}"));
     match (&side.leader, side.members.len()) {
-        (None, _) => format!("{} && {export} && {leave}", step(&lead)),
-        (Some(_), 1) => format!("{export} && {leave}"),
-        (Some(_), _) => format!("{export} && {}", step(delete)),
+        (None, _) => CommandLine::of([step(&lead), export, leave]),
+        (Some(_), 1) => CommandLine::of([export, leave]),
+        (Some(_), _) => CommandLine::of([export, step(delete)]),
     }
 }
 
@@ -145,13 +145,6 @@ pub(super) fn wait_for_copy(store: &str, node: &NodeName) -> String {
 pub(super) fn wait(node: &NodeName, replicas: impl Display) -> String {
     let node = quoted(node.as_str());
     format!("beamlink validate {node} --replicas {replicas} --wait 120")
-}
-
-/// Returns `remedy` with `node` and `replicas` in place of the placeholders `NODE` and `N` of its
-/// `beamlink validate` command.
-pub(super) fn fill_wait(remedy: &str, node: &NodeName, replicas: usize) -> String {
-    let remedy = remedy.replace(WAIT_COMMAND, &wait(node, replicas));
-    remedy.replace(WHERE_N_IS, "")
 }
 
 /// Returns the prefix of the names of all files that a rescue of `store` exports. Hyphens in
@@ -217,12 +210,12 @@ fn note(store: &str) -> String {
 
 /// Returns a command line that exports the replica on `source`, and then sets a `persistent_term`
 /// there as a note that the file has yet to be imported.
-pub(super) fn save(store: &str, source: &NodeName) -> String {
+pub(super) fn save(store: &str, source: &NodeName) -> CommandLine {
     let note = rpc(
         source,
         &format!(":persistent_term.put({}, true)", note(store)),
     );
-    format!("{} && {note}", export(store, source))
+    CommandLine::of([export(store, source), note])
 }
 
 /// Returns a command that imports into the store on `kept` only the file that was exported from
@@ -237,22 +230,25 @@ pub(super) fn import_all(store: &str, kept: &NodeName) -> String {
 
 /// Returns a command line that checks that the store contains everything in the exported files. If
 /// it does, the command line erases the notes that `save` has left on the nodes `noted`.
-pub(super) fn compare(store: &str, kept: &NodeName, noted: &BTreeSet<&NodeName>) -> String {
+pub(super) fn compare(store: &str, kept: &NodeName, noted: &BTreeSet<&NodeName>) -> CommandLine {
     let erase = format!(":erpc.multicall({}); :ok", erase_arguments(store, noted));
     let compare = events("compare", &all_files(store), store, kept);
-    format!("{compare} && {}", rpc(kept, &erase))
+    CommandLine::of([compare, rpc(kept, &erase)])
 }
 
 /// Returns a command line that moves the exported files of `store` into a new directory, so that no
 /// later rescue imports them. It first compares them with the store again, because a user who
 /// pastes all steps at once would run it even after a failed comparison.
-pub(super) fn archive(store: &str, kept: &NodeName, noted: &BTreeSet<&NodeName>) -> String {
+pub(super) fn archive(store: &str, kept: &NodeName, noted: &BTreeSet<&NodeName>) -> CommandLine {
     let template = include_str!("commands/erase_notes.exs.eex");
     let erase = render(template, &[("arguments", &erase_arguments(store, noted))]);
     let (files, erase) = (all_files(store), rpc(kept, &erase));
     let compare = events("compare", &files, store, kept);
     let directory = r#""$(mktemp -d "rescued-$(date +%Y-%m-%d)-XXXXXX")""#;
-    format!("{compare} && {erase} && mv {files} {directory}")
+    CommandLine {
+        calls: vec![compare, erase],
+        last: Some(format!("mv {files} {directory}")),
+    }
 }
 
 /// Returns the arguments of a `multicall` that erases the notes which `save` has left on the nodes
@@ -289,7 +285,7 @@ mod tests {
             start("s", node),
             resume("s", node),
             replace("s", node, kept),
-            archive("s", kept, &BTreeSet::from([node])),
+            archive("s", kept, &BTreeSet::from([node])).to_string(),
         ] {
             assert!(!command.contains("%>"), "{command}");
         }

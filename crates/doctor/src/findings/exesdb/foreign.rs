@@ -9,6 +9,7 @@ use crate::NodeName;
 use crate::cluster::exesdb::is_foreign_store;
 use crate::code::Code;
 use crate::finding::Finding;
+use crate::remedy::{Role, connects, passive};
 use crate::survey::Services;
 
 const REMEDY: &str = "use the tools of the store's application, such as rabbitmqctl for RabbitMQ. \
@@ -21,13 +22,12 @@ pub(super) fn is_foreign(store: &str, services: &BTreeMap<NodeName, Services>) -
 
 /// Returns whether `finding` is about a foreign store.
 pub(crate) fn is_of_foreign_store(finding: &Finding) -> bool {
-    finding.remedy.ends_with(REMEDY)
+    finding.plan().steps.has(Role::OtherTools)
 }
 
 /// Returns `finding` without its commands, and without the claims that are true only of ExESDB.
 pub(super) fn without_repairs(mut finding: Finding) -> Finding {
-    let is_command = |value: &str| value.starts_with("beamlink ");
-    finding.evidence.retain(|(_, value)| !is_command(value));
+    finding.remove_commands();
     finding.means = match finding.code {
         Code::SplitBrain => "each side accepts its own writes".to_owned(),
         Code::StoreStarting => "the store may be one replica short".to_owned(),
@@ -37,11 +37,12 @@ pub(super) fn without_repairs(mut finding: Finding) -> Finding {
             .replace("appends", "writes")
             .replace("events", "data"),
     };
-    match finding.code {
-        // These states usually pass by themselves.
-        Code::StoreStarting | Code::NoLeader | Code::MembersDiffer => finding.remedy(format!(
-            "run the doctor again in a minute. If the finding stays, {REMEDY}"
-        )),
-        _ => finding.remedy(REMEDY),
-    }
+    // These states usually pass by themselves.
+    let again = || format!("run the doctor again in a minute. If the finding stays, {REMEDY}");
+    let steps = match finding.code {
+        Code::StoreStarting | Code::NoLeader => passive(again()),
+        Code::MembersDiffer => connects(again()),
+        _ => connects(REMEDY),
+    };
+    finding.advise(steps.role(Role::OtherTools))
 }

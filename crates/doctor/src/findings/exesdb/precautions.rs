@@ -9,38 +9,43 @@
 //! that of a node which is the only member of its store.
 
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
 use super::stores::{has_exports, has_unknown_replicas, nonempty_replicas};
 use super::version::{self, CANNOT_EXPORT};
 use super::{cluster_monitor, commands, restarts};
 use crate::NodeName;
-use crate::code::Code;
 use crate::finding::Finding;
-use crate::phrases::{NEXT_START, NOTHING, OTHERWISE};
+use crate::remedy::{Effect, Steps, passive};
 use crate::severity::Severity;
 use crate::survey::{Examined, Facts, Services};
 
-/// The findings whose remedy only tells the user to wait or to investigate. The remedy of any other
-/// finding may start or connect a node, and so put a replica at risk.
-const PASSIVE: &[Code] = &[
-    Code::NodeUnexamined,
-    Code::ConnectionLost,
-    Code::NoLeader,
-    Code::VersionUnsupported,
-    Code::StoreUnexamined,
-    Code::StoreStarting,
-];
-
-/// The text between the advice to save the events first and a finding's own remedy.
-const OTHER_ADVICE: &str = ". The other advice: ";
-
 /// The warning that precedes the remedies of a failing report about ExESDB. It is omitted if no
 /// remedy starts or connects a node.
-const WARNING: &str = "first save the events of each ExESDB node that runs alone, also one that \
-    this report does not show. It deletes them when it stops or meets another node. Run the doctor \
-    on its host (docs/BACKUP.md). If it is down, copy its data directory before you start it";
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Warning;
 
-/// The facts that decide whether a report gets the [`WARNING`], besides its findings and the
+impl Warning {
+    /// Returns the sentences, which follow the word "first".
+    pub(crate) fn sentences(self) -> Vec<Steps> {
+        let sentences = [
+            "save the events of each ExESDB node that runs alone, also one that this report does \
+             not show",
+            "It deletes them when it stops or meets another node",
+            "Run the doctor on its host (docs/BACKUP.md)",
+            "If it is down, copy its data directory before you start it",
+        ];
+        sentences.map(passive).into()
+    }
+
+    pub(crate) fn text(self) -> &'static str {
+        static TEXT: LazyLock<String> =
+            LazyLock::new(|| format!("first {}", Steps::sentences(Warning.sentences())));
+        &TEXT
+    }
+}
+
+/// The facts that decide whether a report gets the [`Warning`], besides its findings and the
 /// examined nodes.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Context {
@@ -55,12 +60,12 @@ pub(crate) struct Context {
 impl Context {
     /// Returns the warning to save the events first, if the cluster runs ExESDB and the report with
     /// the findings `found` fails.
-    pub(crate) fn warning(self, found: &[Finding], all: &[Examined]) -> Option<&'static str> {
+    pub(crate) fn warning(self, found: &[Finding], all: &[Examined]) -> Option<Warning> {
         let has_fault = found
             .iter()
             .any(|finding| finding.severity == Severity::Fault);
         let is_exesdb = self.expects_exesdb || all.iter().any(shows_exesdb);
-        (is_exesdb && (has_fault || self.could_not_look)).then_some(WARNING)
+        (is_exesdb && (has_fault || self.could_not_look)).then_some(Warning)
     }
 }
 
@@ -78,7 +83,7 @@ pub(crate) fn add_precautions(
     // split store begins with its own exports.
     lone.retain(|(node, store)| {
         let export = store.map(|store| commands::save(store, node));
-        let mut steps = found.iter().flat_map(|finding| &finding.evidence);
+        let mut steps = found.iter().flat_map(|finding| &finding.plan().commands);
         !steps.any(|(_, command)| Some(command) == export.as_ref())
     });
     let lone_nodes = Vec::from_iter(lone.iter().map(|(node, _)| *node));
@@ -89,7 +94,7 @@ pub(crate) fn add_precautions(
     let split = found.iter().find(|finding| has_exports(finding));
     let first = saving(warns, split, &lone, all, services);
     for finding in found {
-        finding.remedy = format!("{first}{OTHER_ADVICE}{}", finding.remedy);
+        finding.revise(|remedy| remedy.precaution = first.clone());
     }
 }
 
@@ -105,30 +110,8 @@ pub(crate) fn is_exesdb_name(node: &NodeName) -> bool {
     node.name().starts_with("ex_esdb")
 }
 
-/// Returns `remedy` without the advice to save the lone replicas.
-#[doc(hidden)]
-pub fn without_precaution(remedy: &str) -> &str {
-    remedy
-        .split_once(OTHER_ADVICE)
-        .map_or(remedy, |(_, rest)| rest)
-}
-
-/// Removes the advice to save the lone replicas from all remedies, and returns it.
-#[doc(hidden)]
-pub fn take_precaution(findings: &mut [Finding]) -> Option<String> {
-    let mut precaution = None;
-    for finding in findings {
-        if let Some((first, remedy)) = finding.remedy.split_once(OTHER_ADVICE) {
-            (precaution, finding.remedy) = (Some(first.to_owned()), remedy.to_owned());
-        }
-    }
-    precaution
-}
-
 fn is_passive(finding: &Finding) -> bool {
-    let remedy = &finding.remedy;
-    PASSIVE.contains(&finding.code) && !remedy.contains(NEXT_START)
-        || remedy.starts_with(NOTHING) && !remedy.contains(OTHERWISE)
+    finding.plan().effect() < Effect::Connects
 }
 
 /// Returns the stores of which `node` is the only member, and which it would delete to join another
@@ -150,7 +133,7 @@ fn lone_replicas<'a>(
 }
 
 /// Returns the advice on saving the `lone` replicas and the sides of a `split` store, with one
-/// sentence for each step. If `warns` is set, the advice begins with the [`WARNING`], and the steps
+/// sentence for each step. If `warns` is set, the advice begins with the [`Warning`], and the steps
 /// do not repeat what that says.
 fn saving(
     warns: bool,
@@ -158,56 +141,60 @@ fn saving(
     lone: &[(&NodeName, Option<&str>)],
     all: &[Examined],
     services: &BTreeMap<NodeName, Services>,
-) -> String {
-    let (first, reason) = match warns {
-        true => (WARNING, ""),
+) -> Vec<Steps> {
+    let (mut steps, reason) = match warns {
+        true => (Warning.sentences(), ""),
         false => (
-            "first save the events",
+            vec![passive("save the events")],
             ", and deletes its replica when it stops or meets another node",
         ),
     };
-    let mut steps = vec![first.to_owned()];
     steps.extend(split.map(|Finding { code, .. }| {
-        format!("Run the export commands of {code} before you stop or connect any node")
+        passive(format!(
+            "Run the export commands of {code} before you stop or connect any node"
+        ))
     }));
     if lone.is_empty() {
-        return steps.join(". ");
+        return steps;
     }
     steps.extend(lone.iter().map(|(node, store)| match store {
-        Some(store) => format!("{node} is the only member of the store {store}{reason}"),
-        None => format!("{node} may be the only member of its store{reason}"),
+        Some(store) => passive(format!(
+            "{node} is the only member of the store {store}{reason}"
+        )),
+        None => passive(format!(
+            "{node} may be the only member of its store{reason}"
+        )),
     }));
     if version::finding(services).is_some() {
-        steps.push(format!("Use ExESDB's own tools, because {CANNOT_EXPORT}"));
-        return steps.join(". ");
+        steps.push(passive(format!(
+            "Use ExESDB's own tools, because {CANNOT_EXPORT}"
+        )));
+        return steps;
     }
     let run = |command: fn(&NodeName, Option<&str>) -> String| {
         lone.iter()
-            .map(move |(node, store)| format!("Run `{}`", command(node, *store)))
+            .map(move |(node, store)| passive("Run ").command(command(node, *store)))
     };
-    steps.push(capitalized(&cluster_monitor::stop_writes(all, services)));
+    let stop_writes = cluster_monitor::stop_writes(all, services);
+    steps.extend(stop_writes.into_iter().map(Steps::capitalized));
     steps.extend(run(commands::export_lone));
     if !warns && all.iter().any(Examined::is_silent) {
-        steps
-            .push("If a node runs that did not answer, run the doctor on its host, too".to_owned());
+        steps.push(passive(
+            "If a node runs that did not answer, run the doctor on its host, too",
+        ));
     }
-    steps.push(
-        "Only then follow the other advice. If you rename a node, dial its new name afterwards"
-            .to_owned(),
-    );
+    steps.push(passive("Only then follow the other advice"));
+    steps.push(passive(
+        "If you rename a node, dial its new name afterwards",
+    ));
     steps.extend(lone.first().map(|(node, _)| {
-        let wait = commands::wait(node, "N");
-        format!("Wait until `{wait}` succeeds, with the number of ExESDB nodes for N")
+        passive("Wait until ")
+            .command(commands::wait(node, "N"))
+            .text(" succeeds, with the number of ExESDB nodes for N")
     }));
     steps.extend(run(commands::import_lone));
-    steps.push("Move the files away once that has succeeded".to_owned());
-    steps.join(". ")
-}
-
-fn capitalized(text: &str) -> String {
-    let mut characters = text.chars();
-    let first = characters.next().map(|first| first.to_ascii_uppercase());
-    first.into_iter().chain(characters).collect()
+    steps.push(passive("Move the files away once that has succeeded"));
+    steps
 }
 
 #[cfg(test)]

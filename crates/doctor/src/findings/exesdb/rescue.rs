@@ -10,10 +10,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::commands;
 use crate::NodeName;
 use crate::cluster::exesdb::store::Side;
+use crate::remedy::{CommandLine, Purpose};
 use crate::survey::{Gateway, Services};
 
-/// The name and the command line of each step, in their order.
-pub(super) type Steps = Vec<(String, String)>;
+/// The purpose and the command line of each step, in their order.
+pub(super) type Steps = Vec<(Purpose, CommandLine)>;
 
 /// The state that earlier, unfinished rescues of one store have left on the nodes.
 pub(super) struct Rescue<'a> {
@@ -67,12 +68,12 @@ impl<'a> Rescue<'a> {
     /// `StoreCluster` wherever it is suspended in the first side.
     pub(super) fn save(&self, sides: &[Side]) -> Steps {
         let all = sides.iter().flat_map(|side| &side.nodes);
-        let mut steps = self.each("export", all, commands::save);
+        let mut steps = self.each(Purpose::Export, all, commands::save);
         let suspended = sides
             .iter()
             .take(1)
             .flat_map(|side| self.suspended_in(side));
-        steps.extend(self.each("resume", suspended, commands::resume));
+        steps.extend(self.each(Purpose::Resume, suspended, commands::resume));
         steps
     }
 
@@ -86,16 +87,16 @@ impl<'a> Rescue<'a> {
         // there would send its log to a newly started replica.
         for side in &sides[1..] {
             let delete = |store: &str, node: &NodeName| commands::delete(store, node, kept, side);
-            steps.extend(self.each("delete", &side.nodes, delete));
+            steps.extend(self.each(Purpose::Delete, &side.nodes, delete));
         }
         let others = sides[1..].iter().flat_map(|side| &side.nodes);
         let join = |store: &str, node: &NodeName| commands::join(store, node, kept);
-        steps.extend(self.each("join", others.clone(), join));
-        steps.extend(self.each("wait", others, commands::wait_for_copy));
+        steps.extend(self.each(Purpose::Join, others.clone(), join));
+        steps.extend(self.each(Purpose::Wait, others, commands::wait_for_copy));
         // Import the file of `kept` before the others, so that its streams keep their names in a
         // conflict. This matters if `kept` is the only member of its store, because it can then
         // delete that store at any time.
-        steps.extend(self.each("import", [kept], commands::import_own));
+        steps.extend(self.each(Purpose::Import, [kept], commands::import_own));
         steps.extend(self.import(kept, sides.iter().flat_map(|side| &side.nodes)));
         steps
     }
@@ -103,7 +104,7 @@ impl<'a> Rescue<'a> {
     /// Returns the remaining steps of a rescue whose sides have already been merged: wait for the
     /// nodes that are `copying` the store, and then import, compare and archive the files.
     pub(super) fn finish(&self, leader: &NodeName, copying: &[NodeName]) -> Steps {
-        let mut steps = self.each("wait", copying, commands::wait_for_copy);
+        let mut steps = self.each(Purpose::Wait, copying, commands::wait_for_copy);
         steps.extend(self.import(leader, []));
         steps
     }
@@ -117,19 +118,22 @@ impl<'a> Rescue<'a> {
         let compare = commands::compare(self.store, kept, &noted);
         let archive = commands::archive(self.store, kept, &noted);
         vec![
-            ("import".to_owned(), commands::import_all(self.store, kept)),
-            ("compare".to_owned(), compare),
-            ("archive".to_owned(), archive),
+            (
+                Purpose::Import,
+                commands::import_all(self.store, kept).into(),
+            ),
+            (Purpose::Compare, compare),
+            (Purpose::Archive, archive),
         ]
     }
 
-    fn each<'b>(
+    fn each<'b, Line: Into<CommandLine>>(
         &self,
-        step: &str,
+        purpose: Purpose,
         nodes: impl IntoIterator<Item = &'b NodeName>,
-        command: impl Fn(&str, &NodeName) -> String,
+        command: impl Fn(&str, &NodeName) -> Line,
     ) -> Steps {
-        let step = |node| (step.to_owned(), command(self.store, node));
+        let step = |node| (purpose, command(self.store, node).into());
         nodes.into_iter().map(step).collect()
     }
 }

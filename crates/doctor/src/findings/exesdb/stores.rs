@@ -13,7 +13,7 @@ use crate::code::Code;
 use crate::finding::{Finding, Subject};
 use crate::findings::majority::{answered, subject};
 use crate::is_of_guest;
-use crate::phrases::FIX_AND_STOP_WRITES;
+use crate::remedy::{Purpose, Role, Steps, connects, passive};
 use crate::survey::{Examined, Facts, Matrix, Services, Store};
 
 /// What the doctor has seen of a node that is still joining its store.
@@ -205,14 +205,17 @@ pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
     }));
     for finding in &mut found {
         add_replacement(finding, &judgements, services);
-        if finding.remedy.contains(FIX_AND_STOP_WRITES) {
-            let steps = cluster_monitor::stop_writes(all, services);
-            finding.remedy = finding.remedy.replace(FIX_AND_STOP_WRITES, &steps);
+        if finding.plan().steps.has(Role::StopWrites) {
+            let steps = Steps::sentences(cluster_monitor::stop_writes(all, services));
+            finding.revise(|remedy| remedy.steps.fill(Role::StopWrites, &steps));
         }
     }
     if let Some((node, count)) = store_to_wait_for(all, &judgements) {
+        let wait = passive("")
+            .command(commands::wait(node, count))
+            .text(" succeeds");
         for finding in &mut found {
-            finding.remedy = commands::fill_wait(&finding.remedy, node, count);
+            finding.revise(|remedy| remedy.steps.fill(Role::Wait, &wait));
         }
     }
     found.extend(of_foreign_stores(&foreign, all, services));
@@ -235,10 +238,7 @@ fn of_stores(
             // finding, however many stores it has.
             let is_same = |old: &&mut Finding| (old.code, &old.subject) == (new.code, &new.subject);
             match found.iter_mut().find(is_same) {
-                Some(old) => {
-                    old.seen = format!("{}; {}", old.seen, new.seen);
-                    old.evidence.extend(new.evidence);
-                }
+                Some(old) => old.absorb(new),
                 None => found.push(new),
             }
         }
@@ -274,9 +274,10 @@ fn name_single_nodes(split: &mut Finding, store: &str, services: &BTreeMap<NodeN
         ". ExESDB's db_type is `single` on {}, and such a node never joins another",
         listed(&single)
     );
-    split.remedy += ". Only after this rescue, set EX_ESDB_DB_TYPE=cluster on all nodes with the \
-        store. That needs a restart, which deletes the replica, so follow section 6 of \
-        docs/EXESDB.md";
+    split.append(connects(
+        ". Only after this rescue, set EX_ESDB_DB_TYPE=cluster on all nodes with the store. That \
+         needs a restart, which deletes the replica, so follow section 6 of docs/EXESDB.md",
+    ));
 }
 
 /// Returns whether `node` is about to replace its replica, because it has come back from a crash as
@@ -324,20 +325,21 @@ pub(crate) fn unasked(all: &[Examined], found: &[Finding]) -> Vec<Finding> {
     let subjects = silent.map(|node| Subject::Node(node.node.clone()));
     let new = subjects.filter(|subject| found.iter().all(|old| old.subject != *subject));
     let finding = |subject| {
-        Finding::new(Code::StoreUnexamined, subject, "it did not answer")
-            .remedy("run the doctor with the section `nodes`, which tells why")
+        Finding::new(Code::StoreUnexamined, subject, "it did not answer").advise(passive(
+            "run the doctor with the section `nodes`, which tells why",
+        ))
     };
     new.map(finding).collect()
 }
 
 /// Returns whether `finding` has the commands that merge the sides of a store.
 pub(crate) fn merges(finding: &Finding) -> bool {
-    finding.evidence.iter().any(|(step, _)| step == "delete")
+    finding.plan().has_command(Purpose::Delete)
 }
 
 /// Returns whether `finding` has the commands that export each side of a store.
 pub(super) fn has_exports(finding: &Finding) -> bool {
-    finding.evidence.iter().any(|(step, _)| step == "export")
+    finding.plan().has_command(Purpose::Export)
 }
 
 fn of_store(
@@ -368,13 +370,12 @@ fn unfinished(store: &str, judgement: &Judgement, rescue: &Rescue<'_>) -> Option
         .sides
         .first()
         .filter(|side| side.leader.is_some())?;
-    let new = |nodes: Vec<&NodeName>, seen: &str, evidence| {
+    let new = |nodes: Vec<&NodeName>, seen: &str, commands| {
         let subject = subject(nodes.into_iter().cloned().collect());
         let seen = format!("{store}: a rescue has not finished: {seen}");
-        Finding {
-            evidence,
-            ..Finding::new(Code::SplitBrain, subject, seen)
-        }
+        let mut finding = Finding::new(Code::SplitBrain, subject, seen);
+        finding.add_commands(commands);
+        finding
     };
     let suspended = rescue.suspended_in(side);
     if !suspended.is_empty() {
@@ -393,12 +394,12 @@ fn unfinished(store: &str, judgement: &Judgement, rescue: &Rescue<'_>) -> Option
     let steps = rescue.finish(judgement.leader()?, &judgement.starting);
     let finding = new(Vec::from_iter(rescue.noted.iter().copied()), seen, steps)
         .means("the store is whole again, but some events may be only in those files")
-        .remedy(
+        .advise(connects(
             "if a node of another cluster, such as staging, was exported too, move its file away: \
              the import takes all. Run the commands that the doctor prints in the directory with \
              those files. Only if the files are gone for good, run just the `rpc` of the command \
              `compare`, which ends this finding",
-        );
+        ));
     Some(finding)
 }
 
@@ -414,7 +415,7 @@ fn finding(
     };
     let stopped = |node: &NodeName| {
         let finding = new(Code::StoreStopped, std::slice::from_ref(node));
-        finding.evidence("command", commands::start(store, node))
+        finding.command(Purpose::Fix, commands::start(store, node))
     };
     Some(match fault {
         StoreFault::Split(sides) => {
@@ -431,10 +432,10 @@ fn finding(
         // Print no rescue commands while the main side has no leader. No node can join a store
         // without a leader, and a change of its members may still be pending.
         StoreFault::Outside(nodes) if judgement.sides.first()?.leader.is_none() => {
-            new(Code::MembersDiffer, nodes).remedy(
+            new(Code::MembersDiffer, nodes).advise(connects(
                 "stop no node. Fix the other findings first, so that the store has a leader, and \
                  run the doctor again",
-            )
+            ))
         }
         StoreFault::Outside(nodes) => {
             let is_outside = |side: &&Side| {
@@ -457,7 +458,7 @@ fn finding(
                     "it was removed from the store, or the others were reset. Writes through it \
                      are not stored, and it may have events that the others lack",
                 )
-                .remedy(Code::SplitBrain.remedy());
+                .advise(Code::SplitBrain.steps());
             with_rescue(finding, rescue, &sides, all)
         }
         StoreFault::NoQuorum { absent, .. } => {
@@ -470,7 +471,7 @@ fn finding(
                 }
                 Some(node) if node.facts.is_some() => {
                     let finding = finding.evidence("store stopped", member);
-                    finding.evidence("command", commands::start(store, member))
+                    finding.command(Purpose::Fix, commands::start(store, member))
                 }
                 Some(node) if node.is_frozen() => finding.evidence("frozen", member),
                 Some(node) if node.is_down() => finding.evidence("down", member),
@@ -487,7 +488,7 @@ fn finding(
         StoreFault::MemberDown(node) => {
             let running = judgement.sides.first()?.nodes.first()?;
             new(Code::MemberDown, std::slice::from_ref(node))
-                .evidence("remove", commands::remove(store, running, node))
+                .command(Purpose::Remove, commands::remove(store, running, node))
         }
         StoreFault::Stopped(node) => stopped(node),
         StoreFault::WorkerWithoutStore(node) => stopped(node)
@@ -520,6 +521,7 @@ fn add_replacement(
     else {
         return;
     };
+    let node = &node.clone();
     for (store, side) in judgements
         .iter()
         .filter_map(|(id, it)| Some((id, it.sides.first()?)))
@@ -529,7 +531,7 @@ fn add_replacement(
         let is_possible = side.members.contains(node) && sound.len() * 2 > side.members.len();
         if let Some(kept) = sound.first().filter(|_| is_possible) {
             let command = commands::replace(store, node, kept);
-            finding.evidence.push(("replace".to_owned(), command));
+            finding.add_commands([(Purpose::Replace, command.into())]);
         }
     }
 }
@@ -544,9 +546,11 @@ fn with_rescue(
     let nodes = Vec::from_iter(sides.iter().flat_map(|side| &side.nodes));
     let kept = all.iter().find(|node| nodes.first() == Some(&&node.node));
     if kept.is_some_and(|kept| nodes.iter().skip(1).any(|node| !kept.lists(node))) {
-        finding.remedy += ". The sides are not connected: repair that after the exports";
+        finding.append(connects(
+            ". The sides are not connected: repair that after the exports",
+        ));
     }
-    finding.evidence.extend(rescue.merge(sides));
+    finding.add_commands(rescue.merge(sides));
     finding
 }
 

@@ -9,6 +9,7 @@ use crate::NodeName;
 use crate::code::Code;
 use crate::finding::Finding;
 use crate::findings::majority::subject;
+use crate::remedy::{Purpose, connects};
 use crate::survey::{Examined, Services};
 
 /// Returns a node that runs Swarm and has just started. While there is one, the doctor judges no
@@ -80,12 +81,12 @@ fn no_worker(unregistered: &[(&NodeName, &str)]) -> Option<Finding> {
             "clients have fewer workers, or none. Swarm forgets running workers when nodes lose \
              each other, as in a partition",
         )
-        .remedy(
+        .advise(connects(
             "register them again with the commands that the doctor prints. No node has to be \
              restarted",
-        );
+        ));
     let with_command = |it: Finding, (node, store): &(&NodeName, &str)| {
-        it.evidence("command", commands::register(store, node))
+        it.command(Purpose::Fix, commands::register(store, node))
     };
     Some(unregistered.iter().fold(finding, with_command))
 }
@@ -108,7 +109,9 @@ fn stuck(waiting: &[Waiting<'_>], others_work: bool) -> Option<Finding> {
     };
     let finding = waiting.iter().fold(finding, with_state);
     let commands = to_release(waiting).into_iter().map(commands::stop_waiting);
-    Some(commands.fold(finding, |it, command| it.evidence("command", command)))
+    Some(commands.fold(finding, |finding, command| {
+        finding.command(Purpose::Fix, command)
+    }))
 }
 
 /// Returns the nodes whose trackers must be told to stop waiting, so that all trackers continue.

@@ -1,8 +1,10 @@
 use super::*;
 use crate::cluster::exesdb::LocalReplica;
 use crate::cluster::{Refusal, RefusalKind};
+use crate::code::Code;
 use crate::code::Section;
 use crate::finding::Subject;
+use crate::remedy::{Role, connects, restarts};
 use crate::survey::{Facts, Gateway, Matrix, Reach, Refused, Store, Stores, Survey};
 use crate::term::{Atom, Term};
 
@@ -53,7 +55,7 @@ fn a_setting_for_the_next_start_comes_with_precautions_beside_exesdb() {
 const DELETES: &str = "An ExESDB node deletes its replica when it stops";
 
 /// If a new code appears in this list, decide whether its remedy needs the restart of a running
-/// ExESDB node. If it does, add it to `AT_NEXT_START` instead.
+/// ExESDB node. If it does, declare that by `restarts` instead.
 #[test]
 fn only_these_remedies_need_no_restart_of_exesdb() {
     let is_bare = |code: &&Code| !remedy(**code, &["ex_esdb"]).contains(DELETES);
@@ -175,6 +177,15 @@ fn survey(state: State) -> Survey {
 
 fn finish(found: &mut [Finding], survey: &Survey) {
     add_precautions(found, &survey.nodes, &survey.services, Context::default());
+}
+
+/// Removes the precaution from all remedies, and returns its text.
+fn take_precaution(found: &mut [Finding]) -> Option<String> {
+    let mut taken = Vec::new();
+    for finding in found {
+        finding.revise(|remedy| taken = std::mem::take(&mut remedy.precaution));
+    }
+    (!taken.is_empty()).then(|| format!("first {}", Steps::sentences(taken)))
 }
 
 /// Returns a finished report with these codes.
@@ -346,9 +357,8 @@ fn only_advice_to_wait_or_to_look_needs_no_precaution() {
                     store-unexamined store-starting other-cluster";
     assert_eq!(bare.join(" "), expected);
     let finding = Finding::new(Code::StrategyListsNobody, Subject::Host("h".into()), "seen");
-    assert!(!is_passive(&finding.remedy(
-        "nothing, if it is the only node. Otherwise add others"
-    )));
+    let steps = passive("nothing, if it is the only node") + connects(". Otherwise add others");
+    assert!(!is_passive(&finding.advise(steps)));
 }
 
 #[test]
@@ -454,7 +464,8 @@ fn folding_hides_no_precaution_and_no_condition() {
         add_node(&mut survey, "staging@h", state);
         let matrix = Matrix::of(&survey.nodes);
         let finding = |code| Finding::new(code, Subject::Node(name("staging@h")), "seen");
-        let silent = finding(Code::Partitioned).remedy("restart no node, and look for a firewall");
+        let silent =
+            finding(Code::Partitioned).advise(connects("restart no node").role(Role::NoRestart));
         let effects = Code::ALL.iter().copied().map(finding).chain([silent]);
         for (cause, effect) in effects.flat_map(|effect| {
             let causes = Code::ALL.iter().filter(move |code| **code < effect.code);
@@ -485,7 +496,7 @@ fn advice_to_rename_a_member_has_the_precaution_for_restarts() {
     let survey = survey(State::OneOfTwo);
     let unknown = || Finding::new(Code::NodeUnknown, Subject::Node(name("a@alias")), "seen");
     let mut found = [
-        unknown().remedy("use the name a@h, or start that node as a@alias"),
+        unknown().advise(restarts("use the name a@h, or start that node as a@alias")),
         Finding::new(Code::DnsHostForm, Subject::Host("h".to_owned()), "seen"),
         unknown(),
     ];

@@ -335,7 +335,7 @@ fn the_last_import_warns_of_the_files_of_another_cluster() {
     gateway.in_rescue = vec!["s".to_owned()];
     let remedy = &crate::findings(&survey)[0].remedy;
     assert!(
-        crate::findings::without_precaution(remedy).starts_with("if a node of another cluster"),
+        crate::without_precaution(remedy).starts_with("if a node of another cluster"),
         "{remedy}"
     );
 }
