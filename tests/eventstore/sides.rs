@@ -1,12 +1,15 @@
 //! Stores whose nodes disagree, as each command judges them.
 
+use std::io::Write;
 use std::process::Command;
 
+use beamlink::eventstore::BackupError;
 use beamlink::eventstore::Expected::Any;
-use interop::{ChildGuard, SpawnGuarded as _};
+use interop::{BeamNode, ChildGuard, SpawnGuarded as _};
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
-use crate::eventstore::commands::{BEAMLINK, done, output, prepared, start};
+use crate::eventstore::commands::{BEAMLINK, done, events, output, prepared, start};
 use crate::eventstore::ground::{OpenStore, on_ground};
 
 #[test]
@@ -19,6 +22,14 @@ fn every_command_finds_a_split_and_the_remedy_saves_both_sides() {
 #[ignore = "system"]
 fn every_command_finds_a_worker_without_its_store() {
     on_ground(&[worker_without_store]);
+}
+
+#[test]
+fn an_export_that_may_lack_events_fails() {
+    on_ground(&[
+        an_export_of_one_side_fails,
+        an_export_that_nobody_confirms_fails,
+    ]);
 }
 
 /// Is true on a node that no longer counts as starting.
@@ -91,6 +102,10 @@ fn two_and_one(ground: &mut OpenStore) {
     ground.ask(2, "run_alone()");
     ground.append("larger", Any, "a b").unwrap();
     ground.append("both", Any, "c").unwrap();
+    ground.wait(2, "leader?()");
+    let export = format!("export - --node {}", ground.cluster.members[0].name());
+    let beside_empty_side = events(ground, &export).output().unwrap();
+    assert!(beside_empty_side.status.success(), "{beside_empty_side:?}");
     append_on(ground, 2, "smaller", "x");
     append_on(ground, 2, "both", "y");
     append_on(ground, 2, "both", "z");
@@ -116,6 +131,14 @@ fn two_and_one(ground: &mut OpenStore) {
         let said = run(ground, &directory, &backup, 17);
         assert!(said.contains("exported 3 events"), "{said}");
     }
+    let said = run(
+        ground,
+        &directory,
+        &format!("beamlink events {export} >piped"),
+        17,
+    );
+    assert!(said.contains("run `beamlink doctor`"), "{said}");
+    assert!(std::fs::read(directory.path().join("piped")).unwrap() == beside_empty_side.stdout);
     follow(ground, &directory, &finding, "export");
     ground.cluster.members.pop().unwrap().kill9();
     // A second attempt at the rescue renames a file in this way.
@@ -144,6 +167,67 @@ fn two_and_one(ground: &mut OpenStore) {
     let streams = ground.run(ground.store.streams()).unwrap();
     let streams = Vec::from_iter(streams.keys().map(|stream| ground.ids(stream)));
     assert_eq!(streams, ["c", "y z", "a b", "x"]);
+}
+
+/// An export once succeeded with the events of the larger side alone.
+fn an_export_of_one_side_fails(ground: &mut OpenStore) {
+    ground.ask(2, "run_alone()");
+    ground.append("larger", Any, "a b").unwrap();
+    append_on(ground, 2, "smaller", "x");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("all");
+    std::fs::write(&file, "old").unwrap();
+    let node = ground.cluster.members[0].name();
+    let export = format!("beamlink events export --node {node}");
+    let said = run(ground, &directory, &format!("{export} all --force"), 17);
+    for part in ["exported 2 events", "all.kept-1", "Stop no node"] {
+        assert!(said.contains(part), "{said}");
+    }
+    // The advice depends on whether the other side has run for 30 s.
+    let advice = ["repeat the export with --force\n", "save every side\n"];
+    assert!(advice.iter().any(|end| said.ends_with(end)), "{said}");
+    run(ground, &directory, &format!("{export} - >piped"), 17);
+    run(ground, &directory, &format!("{export} own --replica"), 0);
+    run(ground, &directory, "cmp all piped && cmp all own", 0);
+
+    let saved = ground.run(ground.store.backup().replace(true).save(&file));
+    let Err(BackupError::OtherSide { counts, kept, .. }) = saved else {
+        panic!("{saved:?}");
+    };
+    assert_eq!((counts.events, kept), (2, None));
+}
+
+/// The last check of an export once passed if no node answered it.
+fn an_export_that_nobody_confirms_fails(ground: &mut OpenStore) {
+    /// Freezes the members when the export has written its end record.
+    struct Freezing(Vec<u8>, Vec<Pid>);
+    impl Write for Freezing {
+        fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
+            self.0.write(bytes)
+        }
+
+        fn flush(&mut self) -> std::io::Result<()> {
+            if self.0.windows(4).any(|atom| atom == b"\x03end") {
+                for member in &self.1 {
+                    kill_process(*member, Signal::STOP)?;
+                }
+            }
+            Ok(())
+        }
+    }
+    let pid = |member| {
+        ground
+            .ask(member, "String.to_integer(System.pid())")
+            .parse()
+            .unwrap()
+    };
+    let pids = (0..3).map(pid).filter_map(Pid::from_raw).collect();
+    let exported = ground.run(ground.store.backup().export(Freezing(Vec::new(), pids)));
+    ground.cluster.members.iter().for_each(BeamNode::thaw);
+    let Err(BackupError::OtherSide { reason, .. }) = exported else {
+        panic!("{exported:?}");
+    };
+    assert!(reason.starts_with("no member answered"), "{reason}");
 }
 
 fn one_and_one(ground: &mut OpenStore) {

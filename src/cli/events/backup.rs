@@ -7,9 +7,7 @@ use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use beamlink::eventstore::{
-    BackupError, Counts, FormatError, Health, Imported, Kept, Store, StoreFault,
-};
+use beamlink::eventstore::{BackupError, Counts, FormatError, Imported, Kept, Store, StoreFault};
 use beamlink::node::Visitor;
 use serde_json::{Value, json};
 
@@ -33,9 +31,8 @@ pub(super) struct Export {
     /// new export lacks, keep it as FILE.kept-N
     #[arg(short, long)]
     force: bool,
-    /// Exit with 17, after the export, if the store is split or a node does not answer. With
-    /// --force, also exit with 17 and leave FILE as it is if it may have events that the new export
-    /// lacks
+    /// With --force, exit with 17 and leave FILE as it is if it may have events that the new export
+    /// lacks. Also exit with 17, after the export, if the store has another side that is empty
     #[arg(long)]
     fail_on_loss: bool,
     /// Export exactly the replica on --node, even if the store is split or has no leader
@@ -84,26 +81,33 @@ impl Action for Export {
             let stdout = duplicate(io::stdout()).map_err(BackupError::Write)?;
             Ok((backup.export(Blocking(stdout)).await?, None))
         };
-        let (counts, kept) =
-            until_signal(export, Exit::Unwritten, "the export was not completed").await??;
+        let result = until_signal(export, Exit::Unwritten, "the export was not completed").await?;
         drop(progress);
-        let text = format!("exported {} from {source}", described(counts));
+        let exported = |counts| format!("exported {} from {source}", described(counts));
+        let (counts, kept) = result.map_err(|error| match error {
+            BackupError::OtherSide {
+                counts,
+                is_starting,
+                ..
+            } => {
+                let needs_force = is_starting && !is_dash(&self.file);
+                let flag = if needs_force { " with --force" } else { "" };
+                Failure::remote(format!("{}, but {error}{flag}", exported(counts)))
+            }
+            error => error.into(),
+        })?;
+        let text = exported(counts);
         if is_dash(&self.file) {
             console::note(text);
             return Ok(Answer::printed());
         }
         if self.fail_on_loss && !self.replica {
-            let Health { faults, silent, .. } = store.health().await;
-            if let Some(node) = silent.first() {
-                return Err(Failure::remote(format!(
-                    "{text}, but {node} does not answer, and may have other events"
-                )));
-            }
+            let faults = store.last_health().faults;
             let is_split = |it: &&_| matches!(it, StoreFault::Split(_) | StoreFault::Outside(_));
             if let Some(fault) = faults.iter().find(is_split) {
                 return Err(Failure::remote(format!(
-                    "{text}, but {fault}. The file has only the events of the largest side; \
-                     `beamlink doctor` tells how to save the others"
+                    "{text}, but {fault}. The other side has no events yet. Keep the file, stop no \
+                     node, and run `beamlink doctor`"
                 )));
             }
         }

@@ -47,7 +47,8 @@ enum Subcommand {
     /// Write all streams and snapshots to a file
     ///
     /// The file has the events that the store has at the start. It appears only when it is
-    /// complete.
+    /// complete. If another side of the store may have events, the command writes the file, and
+    /// exits with 17.
     Export(With<backup::Export>),
     /// Store the streams and snapshots of an export
     ///

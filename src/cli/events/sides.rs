@@ -28,8 +28,8 @@ pub(super) fn check(store: &Store, peer: &NodeName, is_named: bool) -> Result<()
             ),
             false => format!(
                 "{peer} is outside the store {name} that most nodes run ({used}); it has just \
-                 started, or the store is split ({own}). Use --node {member} for the larger side, \
-                 or `events export --replica` to save the events of {peer}"
+                 started, or the store is split ({own}). Stop no node, and run `beamlink doctor`, \
+                 whose commands save every side. --node {member} uses the larger side"
             ),
         }));
     }

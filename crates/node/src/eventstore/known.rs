@@ -27,6 +27,8 @@ pub(super) struct Survey {
     pub(super) views: BTreeMap<NodeName, View>,
     /// The pid of the ra server on each node that runs the store.
     pub(super) servers: BTreeMap<NodeName, Term>,
+    /// The nodes that have counted the streams of their replica, and found none.
+    pub(super) empty: BTreeSet<NodeName>,
     /// The nodes that seemed to run the store, and were asked for their views.
     pub(super) asked: BTreeSet<NodeName>,
     /// The visible nodes of the cluster, except guests and those that answered that they do not run
@@ -61,6 +63,10 @@ impl Known {
         self.members
             .extend(health.members.iter().map(|it| it.node.clone()));
         health
+    }
+
+    pub(super) fn last_survey(&self) -> &Survey {
+        &self.last
     }
 
     pub(super) fn server(&self, node: &NodeName) -> Option<Term> {

@@ -19,6 +19,7 @@ use super::exesdb::{self, AT_ONCE, Replica};
 use super::health::Health;
 use super::known::{Known, Leader, Survey};
 use super::link::Link;
+use super::sides::OtherSide;
 use super::view::Answer;
 use crate::NodeName;
 use crate::cluster::exesdb::is_foreign_store;
@@ -230,6 +231,9 @@ impl Locator {
             survey
                 .servers
                 .extend(own.map(|own| (node.clone(), own.server.clone())));
+            if own.is_some_and(|own| own.streams == Some(0)) {
+                survey.empty.insert(node.clone());
+            }
         }
         (survey, answers)
     }
@@ -261,6 +265,14 @@ impl Locator {
             .faults
             .extend(too_many_guests(guests.iter().flatten()));
         health
+    }
+
+    /// Surveys the store, and returns why events may exist outside of the side that was used last.
+    pub(super) async fn other_side(&self) -> Option<OtherSide> {
+        let before = self.last_health();
+        self.survey_within(AT_ONCE).await;
+        let known = &self.state.lock().unpoisoned().known;
+        OtherSide::find(before.sides.first(), known.last_survey(), &known.health())
     }
 
     /// Fails if the leader, or without one any node, lacks a function that every request needs.

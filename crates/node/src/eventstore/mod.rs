@@ -36,6 +36,7 @@ mod position;
 mod read;
 mod reading;
 mod records;
+mod sides;
 mod snapshot;
 mod store;
 mod streams;

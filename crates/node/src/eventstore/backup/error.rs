@@ -3,7 +3,8 @@
 use std::io;
 use std::path::PathBuf;
 
-use super::format::FormatError;
+use super::format::{Counts, FormatError};
+use super::loss::Kept;
 use crate::eventstore::error::StoreError;
 
 /// Why an export or an import is not complete.
@@ -31,6 +32,20 @@ pub enum BackupError {
         /// A human-readable description of what could have been lost.
         reason: String,
     },
+    /// Another side of the store has events that the export lacks, or may have some. The export of
+    /// the larger side is complete, and its file is in place.
+    #[error("the export may lack events: {reason}. {}", advice(.kept.as_ref(), *.is_starting))]
+    #[non_exhaustive]
+    OtherSide {
+        /// The number of exported streams, events and snapshots.
+        counts: Counts,
+        /// The file that was at the path before, if it was kept.
+        kept: Option<Kept>,
+        /// A human-readable description of the nodes that may have other events.
+        reason: String,
+        /// Whether all those nodes have just started, so that they may soon join the store.
+        is_starting: bool,
+    },
     /// A record that the store had is gone or has changed. The string names it.
     #[error(
         "{0} is missing from the store or has changed, probably because the store was reset in \
@@ -50,4 +65,23 @@ pub enum BackupError {
         /// A human-readable description of the first event or snapshot that differs.
         first: String,
     },
+}
+
+/// Says what to do after [`BackupError::OtherSide`].
+fn advice(kept: Option<&Kept>, is_starting: bool) -> String {
+    let old = kept.map(|Kept { path, reason }| {
+        format!(
+            ", and the old file, which is now {} ({reason})",
+            path.display()
+        )
+    });
+    let next = match is_starting {
+        true => {
+            "Stop no node. Stop the writes as section 6 of docs/EXESDB.md says, wait 30 s, and \
+             repeat the export"
+        }
+        false => "Stop no node, and run `beamlink doctor`, whose commands save every side",
+    };
+    let old = old.unwrap_or_default();
+    format!("The export of this side is complete: keep it{old}. {next}")
 }

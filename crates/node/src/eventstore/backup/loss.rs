@@ -2,10 +2,20 @@
 
 use std::fs::File;
 use std::io::BufReader;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::format::{FormatError, Reader};
 use crate::eventstore::fetch::Limit;
+
+/// A file that an export has renamed, because replacing it could have destroyed events.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Kept {
+    /// The file's new path: the old path followed by `.kept-1`, or by the next unused number.
+    pub path: PathBuf,
+    /// A human-readable explanation of why the file was kept.
+    pub reason: String,
+}
 
 /// Says why `old` must not be lost when `new` takes its place. Returns `None` if `old` is empty, or
 /// is an intact export whose events are all in `new`.

@@ -21,10 +21,11 @@ use tokio::task::spawn_blocking;
 pub use error::BackupError;
 pub use format::{Counts, FormatError};
 pub use import::Imported;
-pub use target::Kept;
+pub use loss::Kept;
 
 use super::error::StoreError;
 use super::fetch::Limit;
+use super::sides::OtherSide;
 use super::store::Store;
 use crate::NodeName;
 use requests::Missing;
@@ -56,6 +57,21 @@ pub struct Saved {
     pub counts: Counts,
     /// The file that was at the path before, if it was kept.
     pub kept: Option<Kept>,
+}
+
+impl Saved {
+    /// Turns this result into an error if there is another side.
+    fn unless(self, other_side: Option<OtherSide>) -> Result<Saved, BackupError> {
+        match other_side {
+            None => Ok(self),
+            Some(other) => Err(BackupError::OtherSide {
+                counts: self.counts,
+                kept: self.kept,
+                reason: other.to_string(),
+                is_starting: matches!(other, OtherSide::Starting(_)),
+            }),
+        }
+    }
 }
 
 /// Exports or imports the events and snapshots of a store, exactly as they are stored. The time
@@ -158,13 +174,27 @@ impl<'a> Backup<'a> {
     /// to `output` fails. The output then has no end record, so an import detects that it is
     /// incomplete. Fails with [`StoreError::Incompatible`] if no node that runs the store has
     /// loaded ExESDB.
+    ///
+    /// Fails with [`BackupError::OtherSide`], after it has written the complete export, if the
+    /// store is split or a node that may run another side does not answer.
     pub async fn export(self, output: impl Write + Send + 'static) -> Result<Counts, BackupError> {
         let (_, counts) = export::export(&self.source()?, output, &self.progress).await?;
-        Ok(counts)
+        let saved = Saved { counts, kept: None };
+        Ok(saved.unless(self.other_side().await)?.counts)
+    }
+
+    /// Looks for events that the finished export lacks. The export of a replica promises only the
+    /// events of that replica.
+    async fn other_side(&self) -> Option<OtherSide> {
+        match self.replica {
+            Some(_) => None,
+            None => self.store.shared.locator.other_side().await,
+        }
     }
 
     /// Exports to a file that only its owner can read. The file appears when it is complete and on
-    /// the disk. An error, or dropping the future, leaves no partial file.
+    /// the disk. An error, or dropping the future, leaves no partial file. After
+    /// [`BackupError::OtherSide`], the complete file is in place.
     ///
     /// ```no_run
     /// # use beamlink::eventstore::{BackupError, Store};
@@ -185,10 +215,13 @@ impl<'a> Backup<'a> {
         let synced = spawn_blocking(move || file.sync_all()).await;
         let synced = synced.map_err(io::Error::from).flatten();
         synced.map_err(BackupError::Write)?;
+        // Ask the nodes before the file gets its name, so that a caller who cancels this wait is
+        // not left with a file that nobody has checked.
+        let other_side = self.other_side().await;
         let kept = target
             .publish(self.store.limit(), self.fail_on_loss)
             .await?;
-        Ok(Saved { counts, kept })
+        Saved { counts, kept }.unless(other_side)
     }
 
     /// Exports to a file like [`Backup::save`], but returns only the counts. Logs a warning if the

@@ -10,22 +10,12 @@ use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
 use super::error::BackupError;
-use super::loss::loss;
+use super::loss::{Kept, loss};
 use crate::eventstore::fetch::Limit;
 
 /// How long an export waits for the lock of its directory. Another export holds it for an instant,
 /// but the `flock` command of a scheduled job may hold it until this export has finished.
 const LOCK_WAIT: Duration = Duration::from_secs(2);
-
-/// A file that an export has renamed, because replacing it could have destroyed events.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Kept {
-    /// The file's new path: the old path followed by `.kept-1`, or by the next unused number.
-    pub path: PathBuf,
-    /// A human-readable explanation of why the file was kept.
-    pub reason: String,
-}
 
 /// Dropping it removes the temporary file.
 #[derive(Debug)]
@@ -73,13 +63,14 @@ impl Target {
         fail_on_loss: bool,
     ) -> Result<Option<Kept>, BackupError> {
         let directory = File::open(self.path.with_file_name("."));
+        let current = || identity(&self.path).map_err(|error| unwritten(&self.path, &error));
         let kept = loop {
-            let old = identity(&self.path);
+            let old = current()?;
             if old.is_some() && !self.replace {
                 return Err(BackupError::Exists(self.path.clone()));
             }
             // Keep the old file open, so that no new file can reuse its inode. The second call of
-            // `identity` below relies on that.
+            // `current` below relies on that.
             let _open = File::open(&self.path);
             let (path, new) = (self.path.clone(), self.temporary.clone());
             let reason = spawn_blocking(move || old.and_then(|_| loss(&path, &new, limit))).await;
@@ -89,7 +80,7 @@ impl Target {
             }
             // Go on only if the path still has the file that was compared. Otherwise another export
             // has published its file meanwhile, and the loop compares with that one.
-            if identity(&self.path) == old {
+            if current()? == old {
                 break self.take_place(old.is_some(), reason, fail_on_loss)?;
             }
             let _ = directory.as_ref().map(File::unlock);
@@ -131,10 +122,14 @@ impl Target {
     }
 }
 
-/// Returns the device and the inode of the file at `path`, if there is one.
-fn identity(path: &Path) -> Option<(u64, u64)> {
-    let found = fs::symlink_metadata(path).ok()?;
-    Some((found.dev(), found.ino()))
+/// Returns the device and the inode of the file at `path`, if there is one. Fails if that is
+/// unknown, because the caller would overwrite a file that it takes for absent.
+pub(super) fn identity(path: &Path) -> io::Result<Option<(u64, u64)>> {
+    match fs::symlink_metadata(path) {
+        Ok(found) => Ok(Some((found.dev(), found.ino()))),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(error),
+    }
 }
 
 /// Locks `directory` until it is closed. Goes on without the lock if the file system has none.
@@ -164,7 +159,7 @@ fn keep(path: &Path) -> io::Result<PathBuf> {
 /// atomically. On a file system without links, the file loses its old name.
 fn add_name(file: &Path, name: &Path) -> io::Result<()> {
     match fs::hard_link(file, name) {
-        Err(_) if identity(name).is_some() => Err(ErrorKind::AlreadyExists.into()),
+        Err(_) if identity(name)?.is_some() => Err(ErrorKind::AlreadyExists.into()),
         Err(_) => fs::rename(file, name),
         linked => linked,
     }

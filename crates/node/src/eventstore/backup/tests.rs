@@ -11,7 +11,8 @@ use rand::{RngExt as _, SeedableRng as _};
 
 use super::error::BackupError;
 use super::format::{Encoder, FormatError, Key, Reader, Record};
-use super::target::{Kept, Target};
+use super::loss::Kept;
+use super::target::{Target, identity};
 use crate::eventstore::fetch::Limit;
 use crate::term::Term;
 
@@ -185,6 +186,17 @@ async fn a_file_appears_only_when_it_is_published() {
     assert_eq!(fs::read_to_string(&path).unwrap(), "third");
     assert!(Target::create(directory.path(), true).is_err());
     assert_eq!(files(), 3, "the file, the link, and the old file");
+}
+
+/// An export once took each error of `stat` for a missing file, and then replaced the old one.
+#[test]
+fn a_file_that_cannot_be_examined_is_not_absent() {
+    let directory = tempfile::tempdir().unwrap();
+    let circle = directory.path().join("circle");
+    assert_eq!(identity(&circle).unwrap(), None);
+    symlink(&circle, &circle).unwrap();
+    assert!(identity(&circle).unwrap().is_some());
+    assert!(identity(&circle.join("export")).is_err());
 }
 
 /// Returns an export with one event for each word: its stream, its version and its value.
