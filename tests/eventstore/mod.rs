@@ -15,6 +15,8 @@ pub(crate) mod ground;
 mod lone;
 mod memory;
 mod partition;
+#[cfg(target_os = "linux")]
+mod pipes;
 mod random_faults;
 mod remedies;
 mod rescue;

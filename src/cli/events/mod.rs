@@ -7,6 +7,7 @@ mod input;
 mod integers;
 mod line;
 mod overview;
+mod pipe;
 mod position_file;
 mod progress;
 mod read;

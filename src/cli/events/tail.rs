@@ -2,13 +2,15 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use beamlink::eventstore::{Position, Selection, Store, StoreError, Subscription};
+use beamlink::eventstore::{Event, Position, Selection, Step, Store, StoreError, Subscription};
 use beamlink::node::Visitor;
 use tokio::sync::Mutex;
 
 use super::action::Action;
+use super::pipe::Pipe;
 use super::position_file;
 use super::read::print;
 use crate::cli::console;
@@ -34,9 +36,9 @@ pub(super) struct Tail {
     /// Begin with the first event of each stream
     #[arg(long, conflicts_with = "from")]
     from_start: bool,
-    /// Keep the position in this file, and continue from it if it exists. An event counts once it
-    /// is written, so the next run skips those that still waited in a pipe. docs/EVENTSTORE.md
-    /// shows batches that miss nothing
+    /// Keep the position in this file, and continue from it if it exists. On Linux, a pipe gets one
+    /// event at a time, and an event counts once the reader has taken the next one.
+    /// docs/EVENTSTORE.md shows batches for readers that read ahead
     #[arg(long, value_name = "FILE")]
     position: Option<PathBuf>,
     #[command(flatten)]
@@ -50,8 +52,12 @@ pub(super) struct Tail {
 
 struct Reader {
     events: Subscription,
-    /// The stream and the version of an event that is delivered and not yet printed.
-    unprinted: Option<(String, u64)>,
+    /// The pipe that gets one event at a time, if the command keeps a position.
+    pipe: Option<Arc<Pipe>>,
+    /// The event that is being printed, or that waits in `pipe`.
+    untaken: Option<Step>,
+    /// The last event that was taken from `pipe`. Its handler may still be at work.
+    unfinished: Option<Step>,
     /// The version of each selected stream when the command started.
     at_start: BTreeMap<String, u64>,
     /// Whether the last request to the store has failed.
@@ -59,22 +65,36 @@ struct Reader {
 }
 
 impl Reader {
-    /// Returns the position after the last printed event.
-    fn position(&self) -> Position {
-        let Some((stream, version)) = &self.unprinted else {
-            return self.events.position().clone();
-        };
-        match self.events.previous_position() {
-            position if position.next(stream) == *version => position,
-            // After Ctrl+Z the subscription is a new one, which did not deliver the unprinted event
-            // and cannot step back over it. Set the stream's version by hand.
-            position => position.with(stream, *version),
+    /// Returns the position after the last event that has left stdout.
+    fn taken(&self) -> Position {
+        let mut position = self.events.position().clone();
+        self.untaken.iter().for_each(|step| position.undo(step));
+        position
+    }
+
+    /// Returns the position after the last event that counts as delivered.
+    fn delivered(&self) -> Position {
+        let mut position = self.taken();
+        self.unfinished.iter().for_each(|step| position.undo(step));
+        position
+    }
+
+    /// Notes that the current event has left stdout. The one before it now counts as delivered.
+    fn note_taken(&mut self) {
+        self.unfinished = self.untaken.take().filter(|_| self.pipe.is_some());
+    }
+
+    /// Counts the last event as delivered at `--timeout`, if the pipe is empty. A reader that has
+    /// exited may have failed at that event.
+    fn note_timeout(&mut self) {
+        if self.untaken.is_none() && self.pipe.as_deref().is_some_and(Pipe::has_reader) {
+            self.unfinished = None;
         }
     }
 
     /// Describes the events that are left, unless the command has caught up.
     fn left(&self) -> Option<String> {
-        let position = self.position();
+        let position = self.taken();
         let streams = self.at_start.iter();
         let left = streams.map(|(name, last)| (last + 1).saturating_sub(position.next(name)));
         match left.sum::<u64>() {
@@ -98,6 +118,9 @@ impl Action for Tail {
     }
 
     fn timed_out(&self, limit: Duration) -> Result<Answer, Failure> {
+        if let Ok(Some(reader)) = self.reader.try_lock().as_deref_mut() {
+            reader.note_timeout();
+        }
         match self.finish()? {
             None => self.follow.timed_out(None, limit),
             Some(left) => Err(Failure::new(
@@ -148,8 +171,9 @@ impl Tail {
                     Some(printing) => printing,
                     None => {
                         let event = reader.events.next().await?;
-                        reader.unprinted = Some((event.stream.clone(), event.version));
-                        printing.insert(Box::pin(print(vec![event], settings.json)))
+                        reader.untaken = reader.events.last_step();
+                        let pipe = reader.pipe.clone();
+                        printing.insert(Box::pin(hand_over(event, settings.json, pipe)))
                     }
                 };
                 printing.await
@@ -167,7 +191,10 @@ impl Tail {
             };
             reader.has_failed = printed.is_err();
             match printed {
-                Ok(true) => (left, printing, reader.unprinted) = (left - 1, None, None),
+                Ok(true) => {
+                    reader.note_taken();
+                    (left, printing) = (left - 1, None);
+                }
                 Ok(false) => return Ok(false),
                 Err(
                     error @ (StoreError::NotConnected
@@ -183,6 +210,8 @@ impl Tail {
                 saved = Instant::now();
             }
         }
+        // Count the last event, too. Otherwise runs with `--count 1` would never advance.
+        reader.unfinished = None;
         Ok(true)
     }
 
@@ -215,9 +244,15 @@ impl Tail {
             (None, None) if self.from_start => Position::start(),
             (None, None) => store.end(&self.selection()).await?,
         };
+        let pipe = match self.position {
+            Some(_) => Pipe::of_stdout().map_err(not_started)?,
+            None => None,
+        };
         Ok(Reader {
             events: store.subscribe(self.selection(), position),
-            unprinted: None,
+            pipe: pipe.map(Arc::new),
+            untaken: None,
+            unfinished: None,
             at_start,
             has_failed: false,
         })
@@ -225,7 +260,7 @@ impl Tail {
 
     fn save(&self, reader: &Reader) -> Result<(), Failure> {
         match &self.position {
-            Some(path) => position_file::save(path, &reader.position()),
+            Some(path) => position_file::save(path, &reader.delivered()),
             None => Ok(()),
         }
     }
@@ -237,6 +272,19 @@ impl Tail {
             None => Ok(Some("no event was read".to_owned())),
         }
     }
+}
+
+/// Prints `event`, and waits until it has left `pipe`. Returns `false` if nobody reads any more.
+async fn hand_over(
+    event: Event,
+    as_json: bool,
+    pipe: Option<Arc<Pipe>>,
+) -> Result<bool, StoreError> {
+    let is_open = print(vec![event], as_json).await?;
+    Ok(match pipe {
+        Some(pipe) if is_open => pipe.wait_until_empty().await,
+        _ => is_open,
+    })
 }
 
 fn not_started(error: std::io::Error) -> Failure {

@@ -53,6 +53,8 @@ pub use error::{AppendError, PayloadError, StoreError};
 pub use event::{Event, NewEvent, Payload};
 pub use health::{Health, Member};
 pub use plan::Expected;
+#[doc(hidden)]
+pub use position::Step;
 pub use position::{Position, Selection};
 pub use read::Pages;
 pub use snapshot::Snapshots;

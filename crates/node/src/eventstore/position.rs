@@ -118,7 +118,9 @@ impl Position {
         Step { stream, next, last }
     }
 
-    pub(super) fn undo(&mut self, step: &Step) {
+    /// Moves the stream of `step` back to where it was before that event.
+    #[doc(hidden)]
+    pub fn undo(&mut self, step: &Step) {
         self.set(&step.stream, step.next, None);
         self.last
             .extend(step.last.map(|last| (step.stream.clone(), last)));
@@ -140,8 +142,8 @@ impl Position {
 }
 
 /// Where a stream was before one of its events.
-#[derive(Debug)]
-pub(super) struct Step {
+#[derive(Debug, Clone)]
+pub struct Step {
     stream: String,
     next: u64,
     last: Option<u64>,

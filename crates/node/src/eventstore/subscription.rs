@@ -145,6 +145,13 @@ impl Subscription {
         position
     }
 
+    /// Returns what [`Position::undo`] needs to step back over the event that
+    /// [`Subscription::next`] has just returned. Unlike a position, it is cheap to keep.
+    #[doc(hidden)]
+    pub fn last_step(&self) -> Option<Step> {
+        self.last_step.clone()
+    }
+
     /// Returns whether the subscription has delivered all selected events that the store had at the
     /// last poll. Returns `false` before the first poll, after an error, and while a stream is
     /// [missing events](StoreError::Shrunk).
