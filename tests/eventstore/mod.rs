@@ -22,6 +22,7 @@ mod remedies;
 mod rescue;
 mod search;
 pub(crate) mod sides;
+mod stalls;
 mod streams;
 mod versions;
 mod waiting;

@@ -83,6 +83,13 @@ pub enum StoreError {
         /// The nodes that do not answer, and those that have stopped the store.
         others: Vec<NodeName>,
     },
+    /// These members are [stalled](StoreFault::Stalled), and the others that answer are not a
+    /// majority. Only [`Health::writable`](super::Health::writable) returns this.
+    #[error(
+        "no majority of the members writes its log; check the disks of {}, and stop no node",
+        listed(.0)
+    )]
+    Stalled(Vec<NodeName>),
     /// This node of the store has no gateway worker, which snapshots and Elixir clients need.
     #[error("{0} has no gateway worker; run `beamlink doctor` if this lasts")]
     NoWorker(NodeName),

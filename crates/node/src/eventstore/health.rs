@@ -79,6 +79,39 @@ impl Health {
         }
     }
 
+    /// Adds whether each running node is stalled. `None` stands for a node that has stopped
+    /// answering since the survey.
+    pub(super) fn note_logs(&mut self, logs: Vec<(NodeName, Option<bool>)>) {
+        let mut lacking = Vec::new();
+        for (node, is_stalled) in logs {
+            match is_stalled {
+                Some(false) => continue,
+                Some(true) => self.faults.push(StoreFault::Stalled(node.clone())),
+                None => {
+                    self.faults.push(StoreFault::MemberDown(node.clone()));
+                    for member in self.members.iter_mut().filter(|member| member.node == node) {
+                        (member.answered, member.running, member.has_worker) = Default::default();
+                    }
+                }
+            }
+            lacking.push(node);
+        }
+        // Keep the error of a store that has no majority anyway, because it names the larger cause.
+        let first = self.sides.first();
+        let Some(side) = first.filter(|side| side.nodes.len() * 2 > side.members.len()) else {
+            return;
+        };
+        let writing = side.nodes.iter().filter(|node| !lacking.contains(node));
+        let (running, members) = (writing.count(), side.members.len());
+        if running * 2 <= members {
+            lacking.retain(|node| self.faults.contains(&StoreFault::Stalled(node.clone())));
+            self.refusal = Some(match lacking.is_empty() {
+                true => StoreError::NoQuorum { running, members },
+                false => StoreError::Stalled(lacking),
+            });
+        }
+    }
+
     /// Returns the leader, or why there is none.
     pub(super) fn led_by(&self) -> Result<&NodeName, StoreError> {
         let running = self.members.iter().filter(|member| member.running).count();
@@ -101,8 +134,9 @@ impl Health {
     ///
     /// # Errors
     /// Returns [`StoreError::NoQuorum`], [`StoreError::NoLeader`], [`StoreError::Split`],
-    /// [`StoreError::Starting`], [`StoreError::Alone`], [`StoreError::NoWorker`] or
-    /// [`StoreError::Incompatible`], or the error with which the leader failed to answer.
+    /// [`StoreError::Starting`], [`StoreError::Alone`], [`StoreError::Stalled`],
+    /// [`StoreError::NoWorker`] or [`StoreError::Incompatible`], or the error with which the leader
+    /// failed to answer.
     pub fn writable(&self) -> Result<(), StoreError> {
         self.refusal.clone().map_or(Ok(()), Err)?;
         let leader = self.led_by()?;
@@ -139,6 +173,34 @@ mod tests {
             (nodes[0].clone(), view)
         });
         Health::of(&views.collect(), &"abc".chars().map(node).collect())
+    }
+
+    #[test]
+    fn a_write_needs_a_majority_that_answers_and_is_not_stalled() {
+        let stalled = |nodes: &str| Err(StoreError::Stalled(nodes.chars().map(node).collect()));
+        let no_quorum = Err(StoreError::NoQuorum {
+            running: 1,
+            members: 3,
+        });
+        // Each character stands for a node: `!` is stalled, and `?` has stopped answering.
+        for (views, logs, writable) in [
+            ("aaabc baabc caabc", "...", Ok(())),
+            ("aaabc baabc caabc", "!..", Ok(())),
+            ("aaabc baabc caabc", "..?", Ok(())),
+            ("aaabc baabc caabc", ".!!", stalled("bc")),
+            ("aaabc baabc caabc", ".!?", stalled("b")),
+            ("aaabc baabc caabc", ".??", no_quorum.clone()),
+            ("aaabc baabc", ".!", stalled("b")),
+            ("aaabc", "!", no_quorum),
+            ("aaa", "!", stalled("a")),
+        ] {
+            let mut health = health(views);
+            let expected = health.faults.len() + logs.matches(['!', '?']).count();
+            let answers = logs.chars().map(|log| (log != '?').then_some(log == '!'));
+            health.note_logs("abc".chars().map(node).zip(answers).collect());
+            assert_eq!(health.writable(), writable, "{views}: {logs}");
+            assert_eq!(health.faults.len(), expected, "{views}: {logs}");
+        }
     }
 
     #[test]

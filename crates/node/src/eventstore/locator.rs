@@ -243,14 +243,23 @@ impl Locator {
         self.state.lock().unpoisoned().known.health()
     }
 
-    /// Surveys the store. It also confirms the leader as an append does, and checks whether too
-    /// many guests are visible.
+    /// Surveys the store. It also confirms the leader as an append does, and checks whether a
+    /// member is stalled, and whether too many guests are visible.
     pub(super) async fn health(&self) -> Health {
         let mut health = self.survey_within(AT_ONCE).await;
-        if let Some(leader) = &health.leader {
+        let confirmation = async {
+            let leader = health.leader.as_ref()?;
             let confirmed = self.node(leader, AT_ONCE).confirm_leader().await;
-            health.refusal = self.check_writing(leader).and(confirmed).err();
-        }
+            self.check_writing(leader).and(confirmed).err()
+        };
+        let running = health.sides.iter().flat_map(|side| &side.nodes);
+        let logs = running.map(|node| async move {
+            let is_stalled = self.node(node, AT_ONCE).is_stalled().await;
+            (node.clone(), is_stalled.ok())
+        });
+        let (refusal, logs) = tokio::join!(confirmation, join_all(logs));
+        health.refusal = refusal.or(health.refusal);
+        health.note_logs(logs);
         let answers = self.state.lock().unpoisoned().answers.clone();
         let guests = answers.iter().map(|(node, answer)| async move {
             let guests = answer.guests();

@@ -5,6 +5,7 @@ use serde::Deserialize;
 use super::error::StoreError;
 use super::exesdb::{AT_ONCE, Replica};
 use crate::NodeName;
+use crate::cluster::exesdb::store::logs::{Log, LogWatch};
 use crate::cluster::exesdb::{Action, Budget, Replicas, is_unsupported, store};
 use crate::otp::erpc::Script;
 use crate::term::Term;
@@ -119,6 +120,17 @@ impl Replica {
         }
         let replicas: Replicas = self.evaluate_first(Replicas::script(false)).await?;
         Ok(replicas.get(self.store.as_str()).is_some())
+    }
+
+    /// Returns whether the node's replica is stalled. Takes up to 5 s if it has unwritten entries.
+    pub(super) async fn is_stalled(&self) -> Result<bool, StoreError> {
+        let ask = || async {
+            let mut logs: Vec<Log> = self.evaluate_first(Log::script()).await?;
+            logs.retain(|log| log.is_of(&self.store));
+            Ok(logs)
+        };
+        let watch = LogWatch::default().ask(ask()).await?.decide(ask).await?;
+        Ok(watch.stalled().next().is_some())
     }
 
     /// Returns the error for a node on which `function` has raised `reason`.

@@ -4,6 +4,8 @@
 //! separately, because khepri and ra also name members that are down, and because the nodes of a
 //! split store each give a correct answer about a different store.
 
+pub mod logs;
+
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -109,6 +111,9 @@ pub enum StoreFault {
     /// These beamlink nodes are all visible to a node with [the ExESDB defect](crate::cluster),
     /// which tolerates only one. They can erase the store when they stop.
     TooManyGuests(Vec<NodeName>),
+    /// The log of this member has entries that are not on its disk, and it has written none for
+    /// 5 s. The member does not count towards a quorum. A stall shows only after a write.
+    Stalled(NodeName),
 }
 
 impl StoreFault {
@@ -403,6 +408,12 @@ impl fmt::Display for StoreFault {
                  stop",
                 guests.len(),
                 listed(guests)
+            ),
+            StoreFault::Stalled(node) => write!(
+                f,
+                "the member {node} is stalled: it has not written its log for {} s although \
+                 entries wait, so its disk may hang",
+                logs::STALLED.as_secs()
             ),
         }
     }
