@@ -1,11 +1,13 @@
 //! Members whose log is not written. Each check once passed while every append timed out.
 
+use beamlink::doctor::{Code, ConnectedPeers, Finding, Survey, findings};
 use beamlink::eventstore::Expected::Any;
 use beamlink::eventstore::{StoreError, StoreFault};
 
-use crate::eventstore::commands::{done, output, start};
+use crate::eventstore::commands::{output, start};
 use crate::eventstore::faults::logs;
-use crate::eventstore::ground::{OpenStore, on_ground};
+use crate::eventstore::ground::{OpenStore, eventually, on_ground};
+use crate::eventstore::sides::spawn;
 
 #[test]
 fn a_store_whose_logs_hang_is_not_healthy() {
@@ -15,7 +17,10 @@ fn a_store_whose_logs_hang_is_not_healthy() {
 /// Suspends the log of a member, and gives it an entry to write.
 fn stall(ground: &mut OpenStore, member: usize) {
     ground.ask(member, ":sys.suspend(log())");
-    ground.ask(member, "spawn(fn -> :khepri.put(:reg_gh, [:stalled], 1) end)");
+    ground.ask(
+        member,
+        "spawn(fn -> :khepri.put(:reg_gh, [:stalled], 1) end)",
+    );
     let metrics = "metrics = :ra.key_metrics({:reg_gh, node()})";
     let waits = format!("{metrics}; metrics.last_index > metrics.last_written_index");
     ground.wait(member, &waits);
@@ -25,11 +30,36 @@ fn health_fails_once_a_majority_is_stalled(ground: &mut OpenStore) {
     let leader = ground.leader();
     let [first, second] = [1, 2].map(|step| (leader + step) % 3);
     stall(ground, first);
-    let said = done(ground, "health");
+    let (directory, node) = (
+        tempfile::tempdir().unwrap(),
+        ground.cluster.members[0].name(),
+    );
+    let [doctor, validate] = ["doctor --only exesdb", "validate --expect 3"]
+        .map(|command| spawn(ground, &directory, &format!("beamlink {command} {node}")));
+    let mut peers = ConnectedPeers::new(ground.node.observer());
+    let health = start(ground, "health", "");
     let fault = format!("{} is stalled", ground.cluster.members[first].name());
-    assert!(said.contains("accepts appends, but is not healthy"), "{said}");
+    // Ask as the page does, until the member is connected and has answered in time.
+    eventually(|| {
+        let (observer, answers) = (ground.node.observer(), ground.run(peers.ask()));
+        let overview = ground.run(observer.overview())?;
+        let found = findings(&Survey::from_inside(&observer, &answers, &overview));
+        let is_stall = |finding: &Finding| finding.code == Code::MemberStalled;
+        found
+            .into_iter()
+            .find(is_stall)
+            .filter(|finding| finding.seen.contains(&fault))
+    });
+    let said = output(health, 0);
+    assert!(
+        said.contains("accepts appends, but is not healthy"),
+        "{said}"
+    );
     assert!(said.contains(&fault), "{said}");
     assert_eq!(said.matches("stalled").count(), 1, "{said}");
+    for said in [output(doctor, 1), output(validate, 1)] {
+        assert!(said.contains(&fault), "{said}");
+    }
 
     stall(ground, second);
     let command = start(ground, "health", "");

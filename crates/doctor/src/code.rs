@@ -992,6 +992,16 @@ codes! {
         more: "A node counts as a member until it is removed, and may still be named as the \
             leader. For a store that is not ExESDB's, use its application's tools instead.",
     }
+    MemberStalled = "member-stalled", ExEsdb, Fault {
+        title: "A store member does not write its log",
+        means: "it does not count towards a quorum, and appends wait if the others are no majority",
+        remedy: connects(
+            "stop no node, and repair the disk of that node's data directory. The member then \
+             catches up by itself"
+        ),
+        more: "`ra:key_metrics/1` shows entries that have waited for 5 s. A stall shows only after \
+            a write.",
+    }
     StoreStopped = "store-stopped", ExEsdb, Fault {
         title: "A store is stopped on a node",
         means: "the node is up, but counts as a member that is down",

@@ -10,6 +10,7 @@ use super::cluster::{Refused, Survey};
 use super::facts::{Facts, Limits};
 use super::gaps::Gaps;
 use super::gateway::Gateway;
+use super::logs;
 use super::node::Examined;
 use super::peer::{Known, Peer, Unknown};
 use super::questions::{identity, visible_nodes};
@@ -18,6 +19,7 @@ use super::services::{self, Services};
 use super::stores::{Stores, stores, streams};
 use super::swarm::Swarm;
 use crate::NodeName;
+use crate::cluster::exesdb::store::logs::LogWatch;
 use crate::cluster::{NodeState, Overview};
 use crate::dist::Flags;
 use crate::epmd;
@@ -40,11 +42,12 @@ const MOST_REFUSED: usize = 64;
 /// Polls the peers of a running node over its existing connections, for example for a dashboard.
 ///
 /// Each poll makes ten calls to each BEAM for its peers and limits, and one in which it pings these
-/// peers. It makes one more if the BEAM runs Mnesia, and three more if it runs stores. Every 20
+/// peers. It makes one more if the BEAM runs Mnesia, and four more if it runs stores. Every 20
 /// seconds, ten further calls fetch data that rarely changes, such as its applications, and a few
 /// more fetch the state of Swarm, ExESDB's gateway and the number of streams. Each call times out
 /// after four seconds at most. If a node does not answer, the poll asks the EPMD of its host, to
-/// tell a silent node from a silent host.
+/// tell a silent node from a silent host. A stalled member of a store shows once two polls that
+/// are five seconds apart have found its log standing.
 ///
 /// ```no_run
 /// use beamlink::doctor::{ConnectedPeers, Survey, findings};
@@ -64,6 +67,8 @@ const MOST_REFUSED: usize = 64;
 pub struct ConnectedPeers {
     observer: Observer,
     known: HashMap<NodeName, Identity>,
+    /// The logs of the last poll, with which the next one compares its answers.
+    logs: HashMap<NodeName, LogWatch>,
     /// The nodes that are or were peers. Each is kept as long as the running node's overview has
     /// it.
     former: BTreeSet<NodeName>,
@@ -111,6 +116,7 @@ impl ConnectedPeers {
         ConnectedPeers {
             observer,
             known: HashMap::new(),
+            logs: HashMap::new(),
             former: BTreeSet::new(),
             untied: Vec::new(),
         }
@@ -131,10 +137,12 @@ impl ConnectedPeers {
             .map(|info| {
                 let known = self.known.remove(&info.name);
                 let known = known.filter(|known| known.is_valid(&info));
-                ask(&self.observer, info, known)
+                let logs = self.logs.remove(&info.name).unwrap_or_default();
+                ask(&self.observer, info, known, logs)
             });
         let answers = join_all(asked.collect::<Vec<_>>()).await;
         self.known.clear();
+        self.logs.clear();
         let mut all = PeerAnswers::default();
         for (identity, node, services) in answers {
             self.known
@@ -142,6 +150,8 @@ impl ConnectedPeers {
             if node.facts.is_none() && can_spawn.contains(&node.node) {
                 all.unresponsive.push(node.node.clone());
             }
+            let logs = services.logs.clone().unwrap_or_default();
+            self.logs.insert(node.node.clone(), logs);
             all.services.insert(node.node.clone(), services);
             all.nodes.push(node);
         }
@@ -223,6 +233,7 @@ async fn ask(
     observer: &Observer,
     info: PeerInfo,
     known: Option<Identity>,
+    logs: LogWatch,
 ) -> (Option<Identity>, Examined, Services) {
     let peer = Peer::connected(observer, &info.name);
     let mut examined = Examined::connected(&info);
@@ -278,8 +289,10 @@ async fn ask(
         Limits::ask(peer).await
     };
     let services = Services::ask_again(peer, &facts, known.gaps.clone());
-    let (stores, swarm, gateway, mut services, limits) =
-        tokio::join!(stores, swarm, gateway, services, limits);
+    let logs = logs::ask(peer, &facts, logs);
+    let (stores, swarm, gateway, mut services, limits, logs) =
+        tokio::join!(stores, swarm, gateway, services, limits, logs);
+    services.logs = logs;
     let (stores, replicas) = stores.unzip();
     services.replicas = replicas.unwrap_or_default();
     if with_streams {

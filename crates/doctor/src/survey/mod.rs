@@ -44,7 +44,7 @@ mod visit;
 mod visits;
 mod wishes;
 
-use exesdb::{gateway, stores, swarm};
+use exesdb::{gateway, logs, stores, swarm};
 
 pub use cluster::{Refused, Survey};
 pub use connected::{ConnectedPeers, PeerAnswers};

@@ -7,6 +7,7 @@ use super::gaps::{Cause, Gaps, Topic};
 use super::gateway::Gateway;
 use super::gossip::Authenticated;
 use super::libraries;
+use super::logs;
 use super::mnesia::Mnesia;
 use super::node::Examined;
 use super::peer::{Known, Peer, Questions, Unknown};
@@ -17,6 +18,7 @@ use super::wishes::Wish;
 use crate::NodeName;
 use crate::cluster::Library;
 use crate::cluster::exesdb::Replicas;
+use crate::cluster::exesdb::store::logs::LogWatch;
 
 /// The state of the distributed services on a node, such as Mnesia and ExESDB. A field is empty if
 /// the node did not report it.
@@ -30,6 +32,8 @@ pub struct Services {
     pub streams: BTreeMap<String, u64>,
     /// The node's own view of each store that it runs.
     pub(crate) replicas: Replicas,
+    /// The logs of its stores that have unwritten entries.
+    pub(crate) logs: Known<LogWatch>,
     /// Swarm, if it runs there.
     pub(crate) swarm: Known<Option<Swarm>>,
     /// The gateway of ExESDB, if it runs there.
@@ -58,6 +62,7 @@ impl Default for Services {
             mnesia: None,
             streams: BTreeMap::new(),
             replicas: Replicas::default(),
+            logs: Ok(LogWatch::default()),
             swarm: Ok(None),
             gateway: Ok(None),
             libraries: Ok(Vec::new()),
@@ -179,13 +184,14 @@ impl Services {
         with_stores: bool,
     ) -> Services {
         let of_stores = async {
+            let logs = logs::ask(peer, facts, LogWatch::default());
             match with_stores {
-                true => tokio::join!(Swarm::ask(peer, facts), gateway(peer, facts)),
-                false => (Ok(None), Ok(None)),
+                true => tokio::join!(Swarm::ask(peer, facts), gateway(peer, facts), logs),
+                false => (Ok(None), Ok(None), Ok(LogWatch::default())),
             }
         };
         let [of_peers, of_mnesia, of_libraries, of_tls]: [Questions; 4] = Default::default();
-        let (answering, mnesia, (swarm, gateway), libraries, tls) = tokio::join!(
+        let (answering, mnesia, (swarm, gateway, logs), libraries, tls) = tokio::join!(
             of_peers.result(answering_nodes(of_peers.to(peer), facts)),
             of_mnesia.result(Mnesia::ask(of_mnesia.to(peer), facts)),
             of_stores,
@@ -194,6 +200,7 @@ impl Services {
         );
         Services {
             mnesia: gaps.fill(Topic::Mnesia, mnesia),
+            logs,
             swarm,
             gateway,
             libraries,

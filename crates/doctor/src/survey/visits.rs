@@ -12,6 +12,7 @@ use super::changes::Changes;
 use super::cluster::Survey;
 use super::delivery;
 use super::disagreement::confirm_disagreement;
+use super::logs;
 use super::names::names_at;
 use super::node::Examined;
 use super::peer::{Known, Peer};
@@ -175,6 +176,10 @@ impl Visits {
             survey.not_listening = recording.take_errors();
             survey.settings = Some(visits.scope.gossip.clone());
         }
+        let answered = visits.done.values_mut().filter_map(|visit| {
+            Some((Peer::visited(visit.visitor.as_ref()?), &mut visit.services))
+        });
+        logs::decide(answered.collect()).await;
         let answered = visits.done.values_mut().filter_map(|visit| {
             let peer = Peer::visited(visit.visitor.as_ref()?);
             Some((peer, &mut visit.examined.stores, &mut visit.services))

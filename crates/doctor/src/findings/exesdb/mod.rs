@@ -6,6 +6,7 @@ pub(super) mod foreign;
 pub(super) mod precautions;
 mod rescue;
 mod restarts;
+mod stalls;
 pub(super) mod stores;
 pub(super) mod swarm;
 pub(super) mod version;

@@ -14,7 +14,7 @@ use super::version::{self, CANNOT_EXPORT};
 use super::{cluster_monitor, commands};
 use crate::NodeName;
 use crate::cluster::exesdb::store::Judgement;
-use crate::cluster::exesdb::store::StoreFault::{NoQuorum, Outside, Split};
+use crate::cluster::exesdb::store::StoreFault::{NoQuorum, Outside, Split, Stalled};
 use crate::code::Code;
 use crate::finding::Finding;
 use crate::remedy::{Role, Steps, passive};
@@ -103,10 +103,11 @@ fn advice(
             .text(". Keep the writes off across the restart. Before the restart, export"),
         _ => passive("so export first"),
     };
-    // While a member is down, stopped or cut off, even the first restart can cost the quorum.
+    // While a member is down, stopped, stalled or cut off, even one restart can cost the quorum.
     let lacks_member = |store: &Judgement| {
         let main = store.sides.first();
         main.is_some_and(|side| side.nodes.len() < store.members().len())
+            || store.faults.iter().any(|fault| matches!(fault, Stalled(_)))
     };
     let before = match stores.values().any(lacks_member) {
         true => ". Stop no working member until all members work. Then restart one node",

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::foreign::{is_foreign, without_repairs};
 use super::rescue::Rescue;
+use super::stalls::{is_stalled, with_stalls};
 use super::{cluster_monitor, commands, version};
 use crate::NodeName;
 use crate::cluster::exesdb::store::{Judgement, Replica, Side, StoreFault, View, listed};
@@ -29,8 +30,8 @@ pub fn judgements<'a>(
     let gateways = services.values().flat_map(|it| it.gateway.iter().flatten());
     let served = gateways.flat_map(|gateway| &gateway.workers);
     let ids: BTreeSet<&str> = running.chain(served).map(String::as_str).collect();
-    let judged = |id| (id, Judgement::of(&views(id, all, services)));
-    ids.into_iter().map(judged).collect()
+    let judged = |id| with_stalls(Judgement::of(&views(id, all, services)), id, services);
+    ids.into_iter().map(|id| (id, judged(id))).collect()
 }
 
 /// Returns the replicas of the store `id` on the nodes of `part`.
@@ -191,7 +192,8 @@ pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
         Code::StoreUnexamined,
         "a question about its stores, Swarm or ExESDB's gateway got no answer in time",
         &|node, _| {
-            let is_unknown = |it: &Services| it.gateway.is_err() || it.swarm.is_err();
+            let is_unknown =
+                |it: &Services| it.gateway.is_err() || it.swarm.is_err() || it.logs.is_err();
             services.get(&node.node).is_some_and(is_unknown) || withheld_stores(node)
         },
     );
@@ -490,6 +492,7 @@ fn finding(
             new(Code::MemberDown, std::slice::from_ref(node))
                 .command(Purpose::Remove, commands::remove(store, running, node))
         }
+        StoreFault::Stalled(node) => new(Code::MemberStalled, std::slice::from_ref(node)),
         StoreFault::Stopped(node) => stopped(node),
         StoreFault::WorkerWithoutStore(node) => stopped(node)
             .means("clients that reach its gateway worker read empty streams, and cannot append"),
@@ -527,7 +530,8 @@ fn add_replacement(
         .filter_map(|(id, it)| Some((id, it.sides.first()?)))
     {
         let is_sound = |other: &&NodeName| *other != node && full_disk(other, services).is_none();
-        let sound = Vec::from_iter(side.nodes.iter().filter(is_sound));
+        let mut sound = Vec::from_iter(side.nodes.iter().filter(is_sound));
+        sound.retain(|other| !is_stalled(other, store, services));
         let is_possible = side.members.contains(node) && sound.len() * 2 > side.members.len();
         if let Some(kept) = sound.first().filter(|_| is_possible) {
             let command = commands::replace(store, node, kept);

@@ -1,5 +1,6 @@
 //! All that a node is asked about ExESDB.
 
 pub(super) mod gateway;
+pub(super) mod logs;
 pub(super) mod stores;
 pub(super) mod swarm;

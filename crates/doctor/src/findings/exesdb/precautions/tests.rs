@@ -67,11 +67,11 @@ fn only_these_remedies_need_no_restart_of_exesdb() {
         crashing-heartbeats kubernetes-forbidden kubernetes-unanswered kubernetes-not-ready \
         gossip-clock-differs reckon-clock-differs gossip-out-of-reach partitioned \
         overlapping-partition missing-edge connection-lost mnesia-split mnesia-stopped \
-        swarm-silent swarm-stuck split-brain disk-full no-quorum member-down store-stopped \
-        members-differ no-leader exesdb-version-unsupported store-unexamined store-starting \
-        certificate-unverifiable certificate-expires-soon strategy-unexamined too-many-nodes \
-        guest-sorts-first guest-counted join-hears-nobody other-cluster not-gossip cannot-listen \
-        clock-wrong secret-file-mode";
+        swarm-silent swarm-stuck split-brain disk-full no-quorum member-down member-stalled \
+        store-stopped members-differ no-leader exesdb-version-unsupported store-unexamined \
+        store-starting certificate-unverifiable certificate-expires-soon strategy-unexamined \
+        too-many-nodes guest-sorts-first guest-counted join-hears-nobody other-cluster not-gossip \
+        cannot-listen clock-wrong secret-file-mode";
     assert_eq!(bare.join(" "), expected);
 }
 

@@ -593,3 +593,20 @@ fn a_split_names_the_nodes_that_are_single_and_keeps_its_commands() {
     assert_eq!(with.evidence, without.evidence);
     assert!(!without.to_string().contains("single"), "{without}");
 }
+
+#[test]
+fn a_stalled_member_is_a_fault_and_an_unknown_log_is_not_healthy() {
+    use crate::cluster::exesdb::store::logs::{Log, LogWatch, STALLED};
+
+    let log = "#{id => s, server => 1, last_index => 12, last_written_index => 10}";
+    let log: Log = crate::term::from_term(&Term::parse_erlang(log).unwrap()).unwrap();
+    let (mut watch, now) = (LogWatch::default(), tokio::time::Instant::now());
+    let mut survey = cluster("a:abc:a b:abc:a c:abc:a");
+    for (time, expected) in [(now, &[][..]), (now + STALLED, &["member-stalled b@h"])] {
+        watch.note(vec![log.clone()], time, time);
+        survey.services.get_mut(&name('b')).unwrap().logs = Ok(watch.clone());
+        assert_eq!(found(&survey), expected);
+    }
+    survey.services.get_mut(&name('b')).unwrap().logs = Err(crate::survey::Unknown);
+    assert_eq!(found(&survey), ["store-unexamined b@h"]);
+}
