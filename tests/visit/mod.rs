@@ -4,6 +4,7 @@ mod all;
 mod application;
 mod attribution;
 mod beside;
+mod bytes;
 mod commands;
 mod deadlocks;
 mod errors;

@@ -185,7 +185,7 @@ fn edit(
                 // and pressing Enter would add a second one.
                 line.truncate(line.trim_end_matches('\n').len());
                 line.push('\n');
-                Input::Lines(line)
+                Input::Lines(line.into_bytes())
             }
             Err(ReadlineError::Interrupted) => Input::Interrupted,
             // Any other error ends the input: the user has pressed Ctrl+D, or the terminal is gone.

@@ -5,9 +5,9 @@
 //! syntax of Elixir or Erlang.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::mem;
 
 use beamlink::otp::chardata;
+use beamlink::otp::io_device::{Encoding, Unread, invalid_unicode};
 use beamlink::otp::io_request::{self, IoRequest, Wanted, error};
 use beamlink::term::{Atom, Pid, Term};
 
@@ -24,6 +24,8 @@ pub(super) enum Effect {
     Answer(Pid, Term, Term),
     /// The input is at its end, and the shell wants more: end it. Some shells stop their node if the answer is `eof`.
     Leave,
+    /// The shell's next line is not UTF-8: end the session. Shells do not expect an error there.
+    RefuseCode,
 }
 
 /// The number of a request that is not answered yet.
@@ -32,8 +34,8 @@ pub(super) type Job = u64;
 /// What the user did at a prompt.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Input {
-    /// One or more lines, each with its newline.
-    Lines(String),
+    /// One or more lines, each with its newline. Only the last line of a pipe may lack it.
+    Lines(Vec<u8>),
     /// Ctrl+D, or the end of a pipe.
     End,
     /// Ctrl+C.
@@ -60,17 +62,18 @@ pub(super) type Size = (u16, u16);
 
 #[derive(Debug)]
 pub(super) struct Leader {
-    /// What `setopts` has set, besides the next two.
+    /// What `setopts` has set, besides the next three.
     options: Vec<(Term, Term)>,
     /// Whether lines are returned as binaries, and not as lists of characters.
     binary: bool,
     echo: bool,
+    encoding: Encoding,
     open: BTreeMap<Job, Request>,
     last: Job,
     /// The requests that wait for a line, the newest last. The newest is served first.
     readers: Vec<Job>,
     /// Complete lines that nobody has read yet.
-    lines: String,
+    lines: Unread,
     shell: Option<Pid>,
     /// Whether the input has ended inside an expression.
     is_unfinished: bool,
@@ -91,6 +94,10 @@ struct Read {
     is_for_shell: bool,
     /// Whether the parser was told that the input has ended.
     is_at_end: bool,
+    /// The encoding of the reply.
+    encoding: Encoding,
+    /// The encoding in which the input is read.
+    source: Encoding,
     how: How,
 }
 
@@ -112,10 +119,11 @@ impl Default for Leader {
             options: Vec::new(),
             binary: true,
             echo: true,
+            encoding: Encoding::Unicode,
             open: BTreeMap::new(),
             last: 0,
             readers: Vec::new(),
-            lines: String::new(),
+            lines: Unread::default(),
             shell: None,
             is_unfinished: false,
         }
@@ -126,6 +134,11 @@ impl Leader {
     /// Sets whether lines are returned as binaries, as Elixir wants them, or as lists of characters, as Erlang does.
     pub(super) fn return_binaries(&mut self, binary: bool) {
         self.binary = binary;
+    }
+
+    /// Returns the encoding in which [`Effect::Print`] is to be written.
+    pub(super) fn encoding(&self) -> Encoding {
+        self.encoding
     }
 
     /// Sets the process of the shell.
@@ -200,7 +213,7 @@ impl Leader {
                 // Put the input that the parser has not used back for the next request. At the end
                 // of the input, `rest` is the atom `eof`, which counts as an empty string.
                 let rest = chardata::unicode(rest).unwrap_or_default();
-                self.lines.insert_str(0, &rest);
+                self.lines.put_back(&read.source.encode(&rest));
                 self.finish(job, result.clone(), size)
             }
             _ => {
@@ -218,11 +231,11 @@ impl Leader {
     pub(super) fn input(&mut self, input: Input, size: Option<Size>) -> Vec<Effect> {
         match input {
             Input::Lines(lines) => {
-                self.lines.push_str(&lines);
+                self.lines.push(&lines);
                 self.serve(size)
             }
             Input::Interrupted => {
-                self.lines.clear();
+                self.lines = Unread::default();
                 match self.readers.pop() {
                     // If Erlang's shell has not read any part of an expression yet, Ctrl+C only
                     // drops the typed line. Keep its request waiting, and send it no error.
@@ -256,8 +269,8 @@ impl Leader {
                         vec![get_until(job, state, Term::atom("eof"), function)]
                     }
                     Some(How::Chars(_)) if !self.lines.is_empty() => {
-                        let rest = mem::take(&mut self.lines);
-                        self.finish(job, self.data(&rest), size)
+                        let rest = self.lines.all();
+                        self.give(job, rest, size)
                     }
                     _ => self.finish(job, Term::atom("eof"), size),
                 }
@@ -312,27 +325,49 @@ impl Leader {
             IoRequest::PutResult(_, (module, function, arguments)) => {
                 return vec![Effect::Call(job, module, function, arguments)];
             }
-            IoRequest::SetOptions(options) => {
-                options.iter().for_each(|option| self.set(option));
-                ok()
-            }
+            IoRequest::SetOptions(options) => match self.encoding.after(options) {
+                Some(encoding) => {
+                    self.encoding = encoding;
+                    options.iter().for_each(|option| self.set(option));
+                    ok()
+                }
+                None => error("enotsup"),
+            },
             IoRequest::GetOptions => self.options(size.is_some()),
             IoRequest::GetGeometry(what) => match (what.as_atom(), size) {
                 (Some("columns"), Some((columns, _))) => Term::from(i64::from(columns)),
                 (Some("rows"), Some((_, rows))) => Term::from(i64::from(rows)),
                 _ => error("enotsup"),
             },
-            IoRequest::GetPassword => return self.read(job, String::new(), How::Password, size),
-            IoRequest::Get(prompt, wanted) => return self.read(job, prompt, wanted.into(), size),
+            IoRequest::GetPassword => {
+                return self.read(job, String::new(), How::Password, Encoding::Unicode, size);
+            }
+            IoRequest::Get(prompt, wanted, encoding) => {
+                return self.read(job, prompt, wanted.into(), encoding, size);
+            }
             IoRequest::Unknown => error("request"),
         };
         self.finish(job, reply, size)
     }
 
-    fn read(&mut self, job: Job, prompt: String, how: How, size: Option<Size>) -> Vec<Effect> {
+    fn read(
+        &mut self,
+        job: Job,
+        prompt: String,
+        how: How,
+        encoding: Encoding,
+        size: Option<Size>,
+    ) -> Vec<Effect> {
         if let Some(open) = self.open.get_mut(&job) {
+            let is_for_shell = is_shell_prompt(&plain(&prompt)).unwrap_or(false);
             open.read = Some(Read {
-                is_for_shell: is_shell_prompt(&plain(&prompt)).unwrap_or(false),
+                is_for_shell,
+                encoding,
+                // Read the shell's own lines as UTF-8 even after its code has set another encoding.
+                source: match is_for_shell {
+                    true => Encoding::Unicode,
+                    false => encoding.on(self.encoding),
+                },
                 prompt,
                 is_at_end: false,
                 how,
@@ -365,40 +400,45 @@ impl Leader {
         while !self.lines.is_empty()
             && let Some(job) = self.readers.pop()
         {
-            let how = self.open.get(&job).and_then(|open| open.read.as_ref());
-            let Some(how) = how.map(|read| read.how.clone()) else {
+            let Some(read) = self.open.get(&job).and_then(|open| open.read.as_ref()) else {
                 continue;
             };
-            let end = match how {
-                How::Chars(count) if self.lines.chars().take(count).count() < count => {
-                    self.readers.push(job);
-                    break;
-                }
-                How::Chars(count) => self.lines.char_indices().nth(count).map(|(end, _)| end),
-                _ => self.lines.find('\n').map(|end| end + 1),
+            let bytes = match read.how {
+                How::Chars(count) => self.lines.chars(count, read.source),
+                _ => self.lines.line().or_else(|| Some(self.lines.all())),
             };
-            let rest = self.lines.split_off(end.unwrap_or(self.lines.len()));
-            let line = mem::replace(&mut self.lines, rest);
-            effects.extend(match how {
-                How::Until { state, function } => {
-                    vec![get_until(job, state, Term::charlist(&line), function)]
-                }
-                How::Password => {
-                    self.finish(job, Term::charlist(line.trim_end_matches('\n')), size)
-                }
-                _ => self.finish(job, self.data(&line), size),
-            });
+            let Some(bytes) = bytes else {
+                self.readers.push(job);
+                break;
+            };
+            effects.extend(self.give(job, bytes, size));
         }
         effects
     }
 
-    /// Returns text that was read in the form that `setopts` has asked for.
-    fn data(&self, text: &str) -> Term {
-        if self.binary {
-            Term::from(text)
-        } else {
-            Term::charlist(text)
+    /// Hands `bytes` to a request for input, in the form that it and `setopts` have asked for.
+    fn give(&mut self, job: Job, bytes: Vec<u8>, size: Option<Size>) -> Vec<Effect> {
+        let Some(read) = self.open.get(&job).and_then(|open| open.read.as_ref()) else {
+            return Vec::new();
+        };
+        let mut text = match read.source.decode(bytes) {
+            Some(text) => text,
+            None if read.is_for_shell => return vec![Effect::RefuseCode],
+            None => return self.finish(job, invalid_unicode(), size),
+        };
+        // End a line of text with a plain newline, which parsers need. Bytes stay as they are.
+        if read.source == Encoding::Unicode && !matches!(read.how, How::Chars(_)) {
+            let line = text.strip_suffix('\n').unwrap_or(&text);
+            text = format!("{}\n", line.strip_suffix('\r').unwrap_or(line));
         }
+        let reply = match read.how.clone() {
+            How::Until { state, function } => {
+                return vec![get_until(job, state, Term::charlist(&text), function)];
+            }
+            How::Password => Term::charlist(text.trim_end_matches('\n')),
+            How::Line | How::Chars(_) => read.encoding.reply(&text, self.binary),
+        };
+        self.finish(job, reply, size)
     }
 
     fn set(&mut self, option: &Term) {
@@ -410,7 +450,7 @@ impl Leader {
             Some("binary") => self.binary = value == Term::from(true),
             Some("list") => self.binary = value != Term::from(true),
             Some("echo") => self.echo = value == Term::from(true),
-            Some("encoding" | "terminal") => {}
+            Some("encoding" | "latin1" | "unicode" | "terminal") => {}
             _ => {
                 self.options.retain(|(known, _)| *known != name);
                 self.options.push((name, value));
@@ -422,7 +462,7 @@ impl Leader {
         let own = [
             ("echo", Term::from(self.echo)),
             ("binary", Term::from(self.binary)),
-            ("encoding", Term::atom("unicode")),
+            ("encoding", self.encoding.name()),
             ("terminal", Term::from(terminal)),
         ];
         let own = own.map(|(name, value)| (Term::atom(name), value));

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Sender};
 use std::thread;
 
+use beamlink::otp::io_device::Encoding;
 use beamlink::otp::logger::LogEvent;
 use ratatui::crossterm::terminal;
 
@@ -40,7 +41,7 @@ pub(super) struct Screen {
     /// Where lines are typed; otherwise they are read from stdin.
     terminal: Option<Terminal>,
     stdin: Sender<()>,
-    stdout: Sender<(Job, Output)>,
+    stdout: Sender<(Job, Output, Encoding)>,
     events: Events,
     /// The request for which a line is being read.
     asked: Option<Job>,
@@ -148,8 +149,25 @@ impl Screen {
         }
     }
 
+    /// Like [`Screen::print`], but for a device with this encoding. In Latin-1, the characters may
+    /// stand for the bytes of a file, so a pipe gets them all, even those that look like colours.
+    pub(super) fn print_in(&mut self, encoding: Encoding, job: Job, text: &str) {
+        match encoding {
+            Encoding::Unicode => self.print(job, text),
+            Encoding::Latin1 if io::stdout().is_terminal() => {
+                self.print(job, &String::from_utf8_lossy(&encoding.encode(text)));
+            }
+            Encoding::Latin1 => self.write(job, text.to_owned(), encoding),
+        }
+    }
+
+    fn write(&self, job: Job, text: String, encoding: Encoding) {
+        // The result can be ignored, because the stdout thread runs until the process exits.
+        let _ = self.stdout.send((job, self.output(text), encoding));
+    }
+
     /// Prints `text`, and then sends [`Event::Printed`].
-    pub(super) fn print(&mut self, job: Job, text: &str) {
+    fn print(&mut self, job: Job, text: &str) {
         let is_banner = !self.has_asked && BANNERS.iter().any(|begin| text.starts_with(begin));
         let Some(terminal) = &self.terminal else {
             let text = match (is_banner, io::stdout().is_terminal()) {
@@ -157,9 +175,7 @@ impl Screen {
                 (false, true) => shown(text),
                 (false, false) => text::plain(text),
             };
-            // The result can be ignored, because the stdout thread runs until the process exits.
-            let _ = self.stdout.send((job, self.output(text)));
-            return;
+            return self.write(job, text, Encoding::Unicode);
         };
         let mut text = shown(text);
         for wrong in WRONG_KEYS.iter().filter(|_| is_banner) {
@@ -183,7 +199,7 @@ impl Screen {
         if self.unfinished.len() > LONGEST_PROMPT {
             self.unfinished.clear();
         }
-        let _ = self.stdout.send((job, self.output(text)));
+        self.write(job, text, Encoding::Unicode);
     }
 }
 
@@ -225,11 +241,7 @@ fn reader(events: Events) -> Sender<()> {
         for () in asked {
             let event = match next_line(&mut input) {
                 Ok(line) if line.is_empty() => Event::Typed(Input::End),
-                Ok(line) => {
-                    let line = line.strip_suffix(b"\n").unwrap_or(&line);
-                    let line = String::from_utf8_lossy(line.strip_suffix(b"\r").unwrap_or(line));
-                    Event::Typed(Input::Lines(format!("{line}\n")))
-                }
+                Ok(line) => Event::Typed(Input::Lines(line)),
                 Err(error) => Event::Unreadable(error),
             };
             let _ = events.send(event);
@@ -261,13 +273,14 @@ fn stdin() -> io::Result<Box<dyn BufRead>> {
 }
 
 /// Starts a thread that writes to stdout. The process that prints waits for it, and the connection does not.
-fn writer(events: Events) -> Sender<(Job, Output)> {
-    let (print, texts) = mpsc::channel::<(Job, Output)>();
+fn writer(events: Events) -> Sender<(Job, Output, Encoding)> {
+    let (print, texts) = mpsc::channel::<(Job, Output, Encoding)>();
     thread::spawn(move || {
         let mut is_open = true;
-        for (job, text) in texts {
+        for (job, text, encoding) in texts {
             if is_open
-                && let Err(error) = text.write(|part| console::try_print_bytes(part.as_bytes()))
+                && let Err(error) =
+                    text.write(|part| console::try_print_bytes(&encoding.encode(part)))
             {
                 is_open = false;
                 let _ = events.send(Event::Closed(error));

@@ -325,7 +325,9 @@ impl Session {
     async fn perform(&mut self, effects: Vec<Effect>) -> Option<End> {
         for effect in effects {
             match effect {
-                Effect::Print(job, text) => self.screen.print(job, &text),
+                Effect::Print(job, text) => {
+                    self.screen.print_in(self.leader.encoding(), job, &text)
+                }
                 Effect::Call(job, module, function, arguments) => {
                     let (runtime, peer) = (self.process.runtime().clone(), self.peer.clone());
                     let (own, events) = (self.process.pid().clone(), self.events.clone());
@@ -345,6 +347,11 @@ impl Session {
                     let _ = self.process.send(to, message).await;
                 }
                 Effect::Leave => return Some(Ok(())),
+                Effect::RefuseCode => {
+                    let message = "stdin: a line of code is not UTF-8, so the shell has stopped \
+                                   before it; convert the input, as with iconv";
+                    return Some(Err(Failure::usage(message)));
+                }
             }
         }
         None

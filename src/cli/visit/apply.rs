@@ -95,10 +95,13 @@ impl Command for ApplyArgs {
         let mut rpc = rpc
             .timeout(settings.timeout.unwrap_or(AS_LONG_AS_IT_TAKES))
             .ends_with_call()
-            .output(printed.print(settings))
             .log(log(settings));
+        rpc = match printed.keep(settings) {
+            Some(keep) => rpc.output(keep),
+            None => rpc.output_bytes(printed.print()),
+        };
         if !self.all.all {
-            rpc = rpc.input(printed.read());
+            rpc = rpc.input_bytes(printed.read());
         }
         match printed.while_read(rpc.run()).await? {
             Ok(value) => Answer::written(visitor, &value, self.output, settings.json).await,

@@ -56,27 +56,37 @@ pub(crate) struct Printed {
 }
 
 impl Printed {
-    /// What takes it; it waits while nobody reads stdout.
-    pub(super) fn print(&self, settings: &Visit) -> impl FnMut(&str) + Send + use<> {
-        *self.lock() = (settings.json || settings.label.is_some()).then(String::new);
+    /// Returns the function that keeps the output, if the answer is to have it. It takes text,
+    /// because neither JSON nor labelled lines can hold other bytes.
+    pub(super) fn keep(&self, settings: &Visit) -> Option<impl FnMut(&str) + Send + use<>> {
+        if !settings.json && settings.label.is_none() {
+            return None;
+        }
+        *self.lock() = Some(String::new());
         let printed = self.clone();
-        move |text| {
-            if let Some(kept) = &mut *printed.lock() {
-                if kept.len() + text.len() <= limits::message() {
-                    return kept.push_str(text);
-                }
-                let more = limits::exceeded(limits::message());
-                let message = format!(
-                    "the code was stopped: --json and --all buffer its output, and it printed \
-                     {more}"
-                );
-                return printed.fail(Failure::new(Exit::Unwritten, message));
+        Some(move |text: &str| {
+            let mut kept = printed.lock();
+            let kept = kept.get_or_insert_default();
+            if kept.len() + text.len() <= limits::message() {
+                return kept.push_str(text);
             }
+            let more = limits::exceeded(limits::message());
+            let message = format!(
+                "the code was stopped: --json and --all buffer its output, and it printed {more}"
+            );
+            printed.fail(Failure::new(Exit::Unwritten, message));
+        })
+    }
+
+    /// Returns the function that writes the output to stdout. It waits while nobody reads there.
+    pub(super) fn print(&self) -> impl FnMut(&[u8]) + Send + use<> {
+        let printed = self.clone();
+        move |bytes| {
             printed.out.store(true, Ordering::Relaxed);
-            // Write the text without escaping it, so that its colours are kept. After a failed
-            // write, discard it.
+            // Write the bytes without escaping them, so that colours are kept. After a failed
+            // write, discard them.
             if !printed.unwritten.initialized()
-                && let Err(error) = console::try_print_bytes(text.as_bytes())
+                && let Err(error) = console::try_print_bytes(bytes)
             {
                 // `set` cannot fail: only this closure sets the value, and it was unset above.
                 let _ = printed.unwritten.set(error);
@@ -85,10 +95,10 @@ impl Printed {
     }
 
     /// Returns the function that reads a line of stdin for the code.
-    pub(super) fn read(&self) -> impl FnMut() -> Option<String> + Send + 'static {
+    pub(super) fn read(&self) -> impl FnMut() -> Option<Vec<u8>> + Send + 'static {
         let printed = self.clone();
         move || match limits::read_line(stdio::stdin()) {
-            Ok(line) => (!line.is_empty()).then(|| String::from_utf8_lossy(&line).into_owned()),
+            Ok(line) => (!line.is_empty()).then_some(line),
             Err(error) => {
                 printed.fail(Failure::usage(format!("stdin: {error}")));
                 // Never return, because the remote code would take `None` for the end of its input.

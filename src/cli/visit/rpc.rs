@@ -80,10 +80,13 @@ impl Command for RpcArgs {
         let mut eval = eval
             .timeout(settings.timeout.unwrap_or(AS_LONG_AS_IT_TAKES))
             .ends_with_call()
-            .output(printed.print(settings))
             .log(log(settings));
+        eval = match printed.keep(settings) {
+            Some(keep) => eval.output(keep),
+            None => eval.output_bytes(printed.print()),
+        };
         if !self.is_piped && !self.all.all {
-            eval = eval.input(printed.read());
+            eval = eval.input_bytes(printed.read());
         }
         if settings.json || self.output.is_some() {
             eval = eval.without_text();

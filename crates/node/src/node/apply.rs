@@ -38,6 +38,11 @@ impl<'a, T> Apply<'a, T> {
         Apply::new(self.rpc.output(print))
     }
 
+    /// Passes what the function prints as bytes; see [`Rpc::output_bytes`].
+    pub fn output_bytes(self, print: impl FnMut(&[u8]) + Send + 'static) -> Self {
+        Apply::new(self.rpc.output_bytes(print))
+    }
+
     /// Passes the function's log events to `log` as they arrive; see [`Rpc::log`].
     pub fn log(self, log: impl FnMut(&LogEvent) + Send + 'static) -> Self {
         Apply::new(self.rpc.log(log))
@@ -46,6 +51,11 @@ impl<'a, T> Apply<'a, T> {
     /// Supplies the function's standard input; see [`Rpc::input`].
     pub fn input(self, read: impl FnMut() -> Option<String> + Send + 'static) -> Self {
         Apply::new(self.rpc.input(read))
+    }
+
+    /// Supplies the function's standard input as bytes; see [`Rpc::input_bytes`].
+    pub fn input_bytes(self, read: impl FnMut() -> Option<Vec<u8>> + Send + 'static) -> Self {
+        Apply::new(self.rpc.input_bytes(read))
     }
 
     /// Makes the peer stop the function if the call is given up; see [`Rpc::ends_with_call`].

@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 use super::erpc::{Request, Rpc, RpcError, Script, is_brief, parts, raised, reconnect};
 use super::inspect::Inspector;
 use super::logger::LogEvent;
-use super::user::{self, Streams};
+use super::user::{self, Print, ReadLine, Streams};
 use crate::NodeName;
 use crate::runtime::Runtime;
 use crate::term::{Atom, Map, Pid, Term, from_term};
@@ -122,7 +122,13 @@ impl<'a> Eval<'a> {
 
     /// Passes the code's printed output to `print` as it arrives. By default, the output is logged.
     pub fn output(mut self, print: impl FnMut(&str) + Send + 'static) -> Eval<'a> {
-        self.streams.output = Some(Box::new(print));
+        self.streams.output = Some(Print::Text(Box::new(print)));
+        self
+    }
+
+    /// Passes the printed output as bytes. See [`Rpc::output_bytes`].
+    pub fn output_bytes(mut self, print: impl FnMut(&[u8]) + Send + 'static) -> Eval<'a> {
+        self.streams.output = Some(Print::Bytes(Box::new(print)));
         self
     }
 
@@ -134,7 +140,16 @@ impl<'a> Eval<'a> {
 
     /// Supplies the code's standard input, line by line. See [`Rpc::input`].
     pub fn input(mut self, read: impl FnMut() -> Option<String> + Send + 'static) -> Eval<'a> {
-        self.streams.input = Some(Box::new(read));
+        self.streams.input = Some(ReadLine::Text(Box::new(read)));
+        self
+    }
+
+    /// Supplies the standard input as bytes. See [`Rpc::input_bytes`].
+    pub fn input_bytes(
+        mut self,
+        read: impl FnMut() -> Option<Vec<u8>> + Send + 'static,
+    ) -> Eval<'a> {
+        self.streams.input = Some(ReadLine::Bytes(Box::new(read)));
         self
     }
 

@@ -1,6 +1,7 @@
 //! The messages that a group leader gets: see "The Erlang I/O Protocol" in the stdlib User's Guide.
 
 use super::chardata;
+use super::io_device::Encoding;
 use crate::term::{Atom, Pid, Term};
 
 /// Returns the parts of `{io_request, From, ReplyAs, Request}`.
@@ -32,8 +33,8 @@ pub enum IoRequest<'a> {
     /// Return the `columns` or the `rows`.
     GetGeometry(&'a Term),
     GetPassword,
-    /// Print this prompt, and read.
-    Get(String, Wanted),
+    /// Print this prompt, and read. The reply has this encoding.
+    Get(String, Wanted, Encoding),
     Unknown,
 }
 
@@ -55,10 +56,10 @@ impl IoRequest<'_> {
         let Some((head, rest)) = parts.split_first() else {
             return IoRequest::Unknown;
         };
-        let get = |prompt: &Term, wanted| {
+        let get = |encoding: &Term, prompt: &Term, wanted| {
             let text = prompt.as_atom().map(str::to_owned);
             let text = text.or_else(|| chardata::unicode(prompt));
-            IoRequest::Get(text.unwrap_or_default(), wanted)
+            IoRequest::Get(text.unwrap_or_default(), wanted, Encoding::of(encoding))
         };
         match (head.as_atom().unwrap_or_default(), rest) {
             ("requests", [Term::List(requests)]) => IoRequest::Requests(requests),
@@ -71,13 +72,13 @@ impl IoRequest<'_> {
             ("getopts", []) => IoRequest::GetOptions,
             ("get_geometry", [what]) => IoRequest::GetGeometry(what),
             ("get_password", _) => IoRequest::GetPassword,
-            ("get_line", [_, prompt]) => get(prompt, Wanted::Line),
-            ("get_chars", [_, prompt, Term::Int(count)]) => {
+            ("get_line", [encoding, prompt]) => get(encoding, prompt, Wanted::Line),
+            ("get_chars", [encoding, prompt, Term::Int(count)]) => {
                 let count = usize::try_from(*count).unwrap_or_default();
-                get(prompt, Wanted::Chars(count))
+                get(encoding, prompt, Wanted::Chars(count))
             }
-            ("get_until", [_, prompt, rest @ ..]) if let Some(function) = function(rest) => {
-                get(prompt, Wanted::Until(function))
+            ("get_until", [encoding, prompt, rest @ ..]) if let Some(function) = function(rest) => {
+                get(encoding, prompt, Wanted::Until(function))
             }
             _ => IoRequest::Unknown,
         }
@@ -87,9 +88,9 @@ impl IoRequest<'_> {
 /// Returns `chars` as a string, or `None` if they are not valid in `encoding`. Every encoding
 /// except `latin1` is treated as Unicode.
 pub(super) fn text(encoding: &Term, chars: &Term) -> Option<String> {
-    match encoding.as_atom() {
-        Some("latin1") => chardata::latin1(chars),
-        _ => chardata::unicode(chars),
+    match Encoding::of(encoding) {
+        Encoding::Latin1 => chardata::latin1(chars),
+        Encoding::Unicode => chardata::unicode(chars),
     }
 }
 

@@ -24,6 +24,8 @@ mod inbox;
 #[doc(hidden)]
 pub mod inspect;
 #[doc(hidden)]
+pub mod io_device;
+#[doc(hidden)]
 pub mod io_request;
 pub mod job;
 mod kept;

@@ -20,11 +20,12 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
 use blocking::Blocking;
-use input::Input;
 pub(crate) use input::ReadLine;
+use input::{Input, Options};
 
 use super::erpc::{self, Request};
 use super::gen_server::{self, Asked, next};
+use super::io_device::Encoding;
 use super::io_request::{self, IoRequest, error};
 use super::logger::{self, LogEvent};
 use crate::NodeName;
@@ -49,15 +50,23 @@ pub(super) async fn run(process: Process) {
 /// called on a blocking thread, with one string at a time, while the printing process waits.
 pub fn group_leader(runtime: &Runtime, print: impl FnMut(&str) + Send + 'static) -> ProcessHandle {
     let streams = Streams {
-        output: Some(Box::new(print)),
+        output: Some(Print::Text(Box::new(print))),
         ..Streams::default()
     };
     let open = Open::from(streams);
     runtime.spawn_handle(SpawnOptions::default(), |process| serve(process, open))
 }
 
-type Print = Box<dyn FnMut(&str) + Send>;
-type Log = Box<dyn FnMut(&LogEvent) + Send>;
+/// Takes what remote code prints.
+pub(crate) enum Print {
+    /// Takes the characters, whatever the device's encoding is.
+    Text(Sink<str>),
+    /// Takes their bytes in the device's encoding.
+    Bytes(Sink<[u8]>),
+}
+
+type Sink<T> = Box<dyn FnMut(&T) + Send>;
+type Log = Sink<LogEvent>;
 
 /// What remote code writes and reads. All of them may block.
 #[derive(Default)]
@@ -81,10 +90,10 @@ impl Streams {
 
 /// The streams of a group leader that runs.
 struct Open {
-    output: Option<Blocking<String, ()>>,
+    output: Option<Blocking<(String, Encoding), ()>>,
     log: Option<Blocking<LogEvent, ()>>,
     input: Option<Input>,
-    binary: bool,
+    options: Options,
     /// How long a peer may take to format what it wants printed.
     format_limit: Duration,
 }
@@ -92,14 +101,22 @@ struct Open {
 impl From<Streams> for Open {
     fn from(streams: Streams) -> Open {
         Open {
-            output: streams
-                .output
-                .map(|mut print| Blocking::new(move |text: String| print(&text))),
+            output: streams.output.map(|mut print| {
+                Blocking::new(
+                    move |(text, encoding): (String, Encoding)| match &mut print {
+                        Print::Text(print) => print(&text),
+                        Print::Bytes(print) => print(&encoding.encode(&text)),
+                    },
+                )
+            }),
             log: streams
                 .log
                 .map(|mut log| Blocking::new(move |event: LogEvent| log(&event))),
             input: streams.input.map(Input::new),
-            binary: !streams.lists,
+            options: Options {
+                binary: !streams.lists,
+                encoding: Encoding::Unicode,
+            },
             format_limit: FORMAT_LIMIT,
         }
     }
@@ -109,7 +126,7 @@ impl Open {
     /// Prints `text`. False when tokio ends.
     async fn print(&mut self, text: String) -> bool {
         match &mut self.output {
-            Some(print) => print.call(text).await.is_some(),
+            Some(print) => print.call((text, self.options.encoding)).await.is_some(),
             None => {
                 log!(debug, %text, "output for user");
                 true
@@ -236,7 +253,7 @@ async fn serve(mut process: Process, mut open: Open) {
         let (runtime, own) = (process.runtime(), process.pid());
         let (to, reply_as) = (from.clone(), reply_as.clone());
         let request = IoRequest::of(request);
-        let IoRequest::Get(prompt, wanted) = request else {
+        let IoRequest::Get(prompt, wanted, encoding) = request else {
             // If requests follow each other within `BURST`, ask the guard on the peer to buffer the
             // output of this process. Buffering takes an extra process there, which is not worth it
             // for single lines. Skip a request whose `reply_as` is an integer, because it comes
@@ -258,10 +275,12 @@ async fn serve(mut process: Process, mut open: Open) {
         };
         match ask(prompt, &mut open).await {
             Ok(mut input) => {
-                let (runtime, own, binary) = (runtime.clone(), own.clone(), open.binary);
+                let (runtime, own, options) = (runtime.clone(), own.clone(), open.options);
                 // Read the input in a separate task, so that other processes can print meanwhile.
                 reading.spawn(async move {
-                    let reply = input.answer(&runtime, &to, wanted, binary).await;
+                    let reply = input
+                        .answer(&runtime, &to, (wanted, encoding), options)
+                        .await;
                     io_reply(&runtime, &own, to, reply_as, reply);
                     input
                 });
@@ -312,12 +331,16 @@ async fn one(runtime: &Runtime, from: &Pid, request: IoRequest<'_>, open: &mut O
             put_chars(chars.and_then(|it| io_request::text(encoding, &it)), open).await
         }
         IoRequest::SetOptions(options) => {
+            match open.options.encoding.after(options) {
+                Some(encoding) => open.options.encoding = encoding,
+                None => return error("enotsup"),
+            }
             for option in options {
                 match (option.as_atom(), option.as_tuple()) {
-                    (Some("binary"), _) => open.binary = true,
-                    (Some("list"), _) => open.binary = false,
+                    (Some("binary"), _) => open.options.binary = true,
+                    (Some("list"), _) => open.options.binary = false,
                     (_, Some([name, value])) if name.as_atom() == Some("binary") => {
-                        open.binary = *value == Term::from(true);
+                        open.options.binary = *value == Term::from(true);
                     }
                     _ => {}
                 }
@@ -325,12 +348,14 @@ async fn one(runtime: &Runtime, from: &Pid, request: IoRequest<'_>, open: &mut O
             Term::atom("ok")
         }
         IoRequest::GetOptions => Term::list([
-            Term::tuple([Term::atom("binary"), Term::from(open.binary)]),
-            Term::tuple([Term::atom("encoding"), Term::atom("unicode")]),
+            Term::tuple([Term::atom("binary"), Term::from(open.options.binary)]),
+            Term::tuple([Term::atom("encoding"), open.options.encoding.name()]),
         ]),
-        IoRequest::Get(prompt, wanted) => match ask(prompt, open).await {
+        IoRequest::Get(prompt, wanted, encoding) => match ask(prompt, open).await {
             Ok(mut input) => {
-                let reply = input.answer(runtime, from, wanted, open.binary).await;
+                let reply = input
+                    .answer(runtime, from, (wanted, encoding), open.options)
+                    .await;
                 open.input = Some(input);
                 reply
             }
@@ -392,8 +417,10 @@ mod tests {
         let (line, lines) = std::sync::mpsc::channel();
         let (printed, mut prints) = tokio::sync::mpsc::unbounded_channel();
         let streams = Streams {
-            output: Some(Box::new(move |text| printed.send(text.to_owned()).unwrap())),
-            input: Some(Box::new(move || lines.recv().ok())),
+            output: Some(Print::Text(Box::new(move |text| {
+                printed.send(text.to_owned()).unwrap()
+            }))),
+            input: Some(ReadLine::Text(Box::new(move || lines.recv().ok()))),
             ..Streams::default()
         };
         let leader = Leader::start(&runtime, streams, FORMAT_LIMIT);

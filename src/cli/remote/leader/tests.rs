@@ -27,7 +27,7 @@ fn answer(id: u32, text: &str) -> Vec<Effect> {
 }
 
 fn line(text: &str) -> Input {
-    Input::Lines(text.to_owned())
+    Input::Lines(text.into())
 }
 
 #[test]

@@ -16,7 +16,7 @@ use super::script::Script;
 use super::{guarded, rex};
 use crate::NodeName;
 use crate::otp::logger::LogEvent;
-use crate::otp::user::Streams;
+use crate::otp::user::{Print, ReadLine, Streams};
 use crate::otp::{SPANS, user};
 use crate::runtime::{Caller, Runtime, SendError};
 use crate::term::{Atom, SerializeError, Term, from_term};
@@ -60,7 +60,14 @@ impl<'a> Rpc<'a> {
     /// Passes the function's printed output to `print` as it arrives. By default, the output is
     /// logged.
     pub fn output(mut self, print: impl FnMut(&str) + Send + 'static) -> Rpc<'a> {
-        self.streams.output = Some(Box::new(print));
+        self.streams.output = Some(Print::Text(Box::new(print)));
+        self
+    }
+
+    /// Like [`Rpc::output`], but passes bytes. They are UTF-8, unless the function has called
+    /// `:io.setopts(encoding: :latin1)`. What it then writes with `IO.binwrite/1` is unchanged.
+    pub fn output_bytes(mut self, print: impl FnMut(&[u8]) + Send + 'static) -> Rpc<'a> {
+        self.streams.output = Some(Print::Bytes(Box::new(print)));
         self
     }
 
@@ -74,7 +81,27 @@ impl<'a> Rpc<'a> {
     /// Supplies the function's standard input. `read` returns the next line, or `None` at the end
     /// of the input. By default, attempts to read fail with `enotsup`.
     pub fn input(mut self, read: impl FnMut() -> Option<String> + Send + 'static) -> Rpc<'a> {
-        self.streams.input = Some(Box::new(read));
+        self.streams.input = Some(ReadLine::Text(Box::new(read)));
+        self
+    }
+
+    /// Like [`Rpc::input`], but the lines may have any bytes. `IO.binread/2` and `file:read/2`
+    /// return them unchanged. A request for text fails with `invalid_unicode` if they are not
+    /// UTF-8, unless the function has called `:io.setopts(encoding: :latin1)`.
+    ///
+    /// ```no_run
+    /// # async fn example(app: beamlink::Visitor) -> Result<(), beamlink::Error> {
+    /// let mut file = Some(b"M\xfcller\n".to_vec());
+    /// let store = app.eval_elixir(r#"File.write!("names.csv", IO.binread(:eof))"#);
+    /// store.input_bytes(move || file.take()).run().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn input_bytes(
+        mut self,
+        read: impl FnMut() -> Option<Vec<u8>> + Send + 'static,
+    ) -> Rpc<'a> {
+        self.streams.input = Some(ReadLine::Bytes(Box::new(read)));
         self
     }
 

@@ -3,90 +3,95 @@
 use super::blocking::Blocking;
 use super::{FORMAT_LIMIT, remote};
 use crate::otp::chardata;
+use crate::otp::io_device::{Encoding, Unread, invalid_unicode};
 use crate::otp::io_request::{Wanted, error};
 use crate::runtime::Runtime;
 use crate::term::{Atom, Pid, Term};
 
 /// Reads the next line with its end; `None` when there is none.
-pub(crate) type ReadLine = Box<dyn FnMut() -> Option<String> + Send>;
+pub(crate) enum ReadLine {
+    /// The lines are characters already, so the device's encoding does not apply to them.
+    Text(Box<dyn FnMut() -> Option<String> + Send>),
+    Bytes(Box<dyn FnMut() -> Option<Vec<u8>> + Send>),
+}
+
+/// What `io:setopts/1` has set.
+#[derive(Clone, Copy)]
+pub(super) struct Options {
+    /// Whether input is returned as binaries, and not as lists of characters.
+    pub(super) binary: bool,
+    pub(super) encoding: Encoding,
+}
 
 /// Where remote code reads.
 pub(super) struct Input {
-    read: Blocking<(), Option<String>>,
-    /// What was read and not yet given out.
-    rest: String,
+    read: Blocking<(), Option<Vec<u8>>>,
+    is_text: bool,
+    unread: Unread,
     at_end: bool,
 }
 
 impl Input {
-    pub(super) fn new(mut read: ReadLine) -> Input {
+    pub(super) fn new(read: ReadLine) -> Input {
         Input {
-            read: Blocking::new(move |()| read()),
-            rest: String::new(),
+            is_text: matches!(read, ReadLine::Text(_)),
+            read: match read {
+                ReadLine::Text(mut read) => Blocking::new(move |()| read().map(String::into_bytes)),
+                ReadLine::Bytes(mut read) => Blocking::new(move |()| read()),
+            },
+            unread: Unread::default(),
             at_end: false,
         }
     }
 
-    /// Reads one more line into `rest`. False at the end.
+    /// Reads one more line into `unread`. False at the end.
     async fn more(&mut self) -> bool {
         if !self.at_end {
             match self.read.call(()).await.flatten() {
-                Some(line) => self.rest.push_str(&line),
+                Some(line) => self.unread.push(&line),
                 None => self.at_end = true,
             }
         }
         !self.at_end
     }
 
-    /// Takes the first `length` bytes of what was read, or says that there are none.
-    fn take(&mut self, length: usize, binary: bool) -> Term {
-        let left = self.rest.split_off(length);
-        let text = std::mem::replace(&mut self.rest, left);
-        if text.is_empty() {
-            Term::atom("eof")
-        } else {
-            chars(&text, binary)
+    /// Reads until `part` finds what it wants, and returns that. At the end of the input, it
+    /// returns what is left, or `None` if nothing is.
+    async fn take(&mut self, part: impl Fn(&mut Unread) -> Option<Vec<u8>>) -> Option<Vec<u8>> {
+        loop {
+            if let Some(bytes) = part(&mut self.unread) {
+                return Some(bytes);
+            }
+            if !self.more().await {
+                return Some(self.unread.all()).filter(|rest| !rest.is_empty());
+            }
         }
     }
 
-    /// Reads the input that the process `from` has requested, and returns the reply. Text is
-    /// returned as a binary if `binary` is set, and otherwise as a list of characters.
+    /// Reads the input that the process `from` has requested, and returns the reply in `encoding`.
     pub(super) async fn answer(
         &mut self,
         runtime: &Runtime,
         from: &Pid,
-        wanted: Wanted,
-        binary: bool,
+        (wanted, encoding): (Wanted, Encoding),
+        options: Options,
     ) -> Term {
-        match wanted {
-            Wanted::Line => self.line(binary).await,
-            Wanted::Chars(count) => self.chars(count, binary).await,
+        let source = match self.is_text {
+            true => encoding,
+            false => encoding.on(options.encoding),
+        };
+        let bytes = match wanted {
+            Wanted::Line => self.take(Unread::line).await,
+            Wanted::Chars(count) => self.take(|unread| unread.chars(count, source)).await,
             Wanted::Until((module, function, arguments)) => {
                 let called = (&module, &function);
-                self.until(runtime, from, called, &arguments).await
+                return self.until(runtime, from, called, &arguments, source).await;
             }
-        }
-    }
-
-    async fn line(&mut self, binary: bool) -> Term {
-        loop {
-            if let Some(end) = self.rest.find('\n') {
-                return self.take(end + 1, binary);
-            }
-            if !self.more().await {
-                return self.take(self.rest.len(), binary);
-            }
-        }
-    }
-
-    async fn chars(&mut self, count: usize, binary: bool) -> Term {
-        loop {
-            if let Some((end, _)) = self.rest.char_indices().nth(count) {
-                return self.take(end, binary);
-            }
-            if !self.more().await {
-                return self.take(self.rest.len(), binary);
-            }
+        };
+        match bytes.map(|bytes| source.decode(bytes)) {
+            Some(Some(text)) => encoding.reply(&text, options.binary),
+            Some(None) => invalid_unicode(),
+            None => Term::atom("eof"),
         }
     }
 
@@ -97,16 +102,17 @@ impl Input {
         from: &Pid,
         (module, function): (&Atom, &Atom),
         arguments: &[Term],
+        source: Encoding,
     ) -> Term {
         let mut continuation = Term::nil();
         loop {
-            if self.rest.is_empty() {
+            if self.unread.is_empty() {
                 self.more().await;
             }
-            let given = if self.rest.is_empty() {
-                Term::atom("eof")
-            } else {
-                Term::charlist(&std::mem::take(&mut self.rest))
+            let given = match source.decode(self.unread.all()) {
+                Some(text) if text.is_empty() => Term::atom("eof"),
+                Some(text) => Term::charlist(&text),
+                None => return invalid_unicode(),
             };
             let mut all = vec![continuation, given];
             all.extend_from_slice(arguments);
@@ -119,19 +125,12 @@ impl Input {
                 Some([head, result, rest]) if head.as_atom() == Some("done") => {
                     // Keep the characters that the function did not consume for the next request.
                     // `rest` may be the atom `eof`, which means that there are none.
-                    self.rest = chardata::unicode(rest).unwrap_or_default();
+                    let rest = chardata::unicode(rest).unwrap_or_default();
+                    self.unread.put_back(&source.encode(&rest));
                     return result.clone();
                 }
                 _ => return error("get_until"),
             }
         }
-    }
-}
-
-fn chars(text: &str, binary: bool) -> Term {
-    if binary {
-        Term::from(text)
-    } else {
-        Term::charlist(text)
     }
 }
