@@ -26,7 +26,8 @@ begin
     end,
     % Only a trace could tell whether Worker has spawned, and a process has only one tracer. So
     % this reads the group leader of each process, with compiled functions. It keeps its
-    % priority, or an overloaded node would take minutes, and pauses after each 2 ms of work.
+    % priority, or an overloaded node would take minutes, and pauses after each 2 ms of work if
+    % other processes are waiting.
     Find = fun
         Find([], _) -> [];
         Find(Pids, Leaders) ->
@@ -37,7 +38,7 @@ begin
                             lists:member(Wanted, Answers),
                             {Pid, Answer} <- lists:zip(Part, Answers), Answer =:= Wanted],
             Rest = lists:nthtail(length(Part), Pids),
-            Rest =/= [] andalso begin
+            Rest =/= [] andalso erlang:statistics(total_run_queue_lengths) > 0 andalso begin
                 erlang:send_after(1, self(), continue),
                 receive continue -> ok end
             end,
