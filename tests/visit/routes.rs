@@ -464,12 +464,35 @@ fn a_copy_does_not_take_the_place_of_its_frozen_original() {
 
 #[test]
 #[ignore = "system"]
-fn the_port_of_a_node_without_epmd_is_lent_to_any_name_of_another_machine() {
+fn a_lent_port_leads_to_any_name_of_another_machine_only_for_looking() {
     on_hosts(|web1, web2| {
         let node = |host, name| erl(host, &format!("-sname {name} {WITHOUT_EPMD}"));
         let _nodes = [node(web1, "shop@shop1"), node(web2, "shop@shop2")];
         for flags in [["--settings-of", "shop"], ["--via", "env"]] {
-            expect(who(web1, "shop@web2").args(flags), 0, "shop@shop2 on web2");
+            let command = |line: &str| {
+                let mut command = run(web1, BINARY, &Vec::from_iter(line.split(' ')));
+                command.args(flags);
+                command
+            };
+            expect(&mut command("ping shop@web2"), 0, "is called shop@shop2");
+            expect(&mut command("config shop@web2"), 0, "send, only shop@web2");
+            for line in [
+                "rpc shop@web2 1",
+                "apply shop@web2 erlang node []",
+                "remote shop@web2",
+                "call shop@web2 server 1",
+                "cast shop@web2 server 1",
+                "send shop@web2 server 1",
+                "publish shop@web2 Shop.PubSub topic 1",
+                "events append orders paid --node shop@web2",
+            ] {
+                expect(&mut command(line), 13, "shop@web2=9000");
+            }
+            expect(
+                who(web1, "shop@web2=9000").args(flags),
+                0,
+                "shop@shop2 on web2",
+            );
             expect(
                 who(web1, "shop@alias").args(flags),
                 13,
@@ -481,6 +504,43 @@ fn the_port_of_a_node_without_epmd_is_lent_to_any_name_of_another_machine() {
             2,
             "only shop@shop1, which is another node",
         );
+    });
+}
+
+#[test]
+#[ignore = "system"]
+fn a_node_that_lends_its_port_runs_no_code_for_another_address_of_its_host() {
+    const NAME: &str =
+        "visit::routes::a_node_that_lends_its_port_runs_no_code_for_another_address_of_its_host";
+    if let Ok(node) = std::env::var("ROUTE_TO") {
+        return connect_from_rust(&node);
+    }
+    on_hosts(|web1, _| {
+        let address = ["address", "add", "172.20.0.9/32", "dev", "lo"];
+        assert!(web1.command("ip").args(address).status().unwrap().success());
+        let _shop = erl(web1, &format!("-name shop@172.20.0.2 {WITHOUT_EPMD}"));
+        let (tests, ran) = (std::env::current_exe().unwrap(), "shop@172.20.0.2 on web1");
+        for (node, status) in [
+            ("shop@172.20.0.9", 13),
+            ("shop@172.20.0.9=9000", 0),
+            ("shop@172.20.0.2", 0),
+            ("shop", 0),
+            ("shop@localhost", 0),
+            ("shop@127.0.0.1", 0),
+            ("shop@WEB1", 0),
+        ] {
+            let part = if status == 0 {
+                ran
+            } else {
+                "shop@172.20.0.9=9000"
+            };
+            expect(&mut who(web1, node), status, part);
+            expect(who(web1, node).args(["--via", "env"]), status, part);
+            let words = ["--exact", NAME, "--ignored", "--nocapture"];
+            let mut program = run(web1, tests.to_str().unwrap(), &words);
+            let said = expect(program.env("ROUTE_TO", node), 0, "1 passed");
+            assert_eq!(said.stdout.contains(ran), status == 0, "{node}: {said:?}");
+        }
     });
 }
 

@@ -56,18 +56,57 @@ fn a_peer_in_a_file_is_read_but_runs_no_code() {
         expect(alone("inspect").envs(variables), 2, "found no node");
         assert_eq!(far.beam.log(), "[]");
 
-        // The node of this host goes first, unless it is not of that cluster.
-        expect(&mut command("ping --env-file near"), 0, "pong from app@");
+        // The node of this host is not taken, even if it accepts the cookie.
+        let said = Said::of(&command("ping --env-file near").output().unwrap());
+        assert!(said.status != Some(0) && said.stdout.is_empty(), "{said:?}");
         expect(&mut command("ping --env-file far"), 0, "pong from far@");
         expect(&mut command("remote --env-file far"), 14, "app@localhost");
-        write("peers", peers.clone());
-        expect(&mut command("ping --env-file peers"), 0, "may not belong");
+        write("hosts", "BEAMLINK_DISCOVER=hosts=localhost".into());
+        expect(&mut command("ping --env-file hosts"), 0, "may not belong");
         write(
             "gone",
             "RELEASE_COOKIE=far\nBEAMLINK_PEER=gone@localhost=1".into(),
         );
         let output = alone("logs --wait --env-file gone").output().unwrap();
         assert!(Said::of(&output).stderr.contains("--wait needs the name"));
+    });
+}
+
+#[test]
+fn the_node_of_this_host_is_taken_only_if_it_is_in_the_cluster_of_the_peers() {
+    with_one(|ground| {
+        let mut far = Target::of(&Otp::chosen().unwrap(), "far@localhost").unwrap();
+        let mut own = Target::of(&Otp::chosen().unwrap(), "ex_esdb@localhost").unwrap();
+        for node in [&mut far, &mut own] {
+            node.beam.value("Fixture.EventStore.start([node()])");
+        }
+        let command = |ground: &Target, line: &str, peer: &str| {
+            let mut command = bare(ground, &Vec::from_iter(line.split(' ')));
+            command.envs([("RELEASE_COOKIE", COOKIE), ("BEAMLINK_PEER", peer)]);
+            command
+        };
+        let peer = with_port(&far);
+        let mut append = command(&own, "events append orders paid", &peer);
+        expect(&mut append, 0, "found far@localhost among the peers");
+        expect(&mut command(&own, "events streams", &peer), 0, "orders");
+        for peer in ["", "ex_esdb@localhost"] {
+            let mut streams = command(&own, "events streams", peer);
+            let said = expect(&mut streams, 0, "found ex_esdb@localhost");
+            assert!(!said.stdout.contains("orders"), "{said:?}");
+        }
+
+        for line in ["nodes", "remote"] {
+            expect(
+                &mut command(ground, line, "b@localhost"),
+                2,
+                "name the node",
+            );
+            let mut named = command(ground, &format!("{line} ."), "b@localhost");
+            expect(&mut named, 0, "found app@localhost");
+        }
+        let _others = own.with_two_more();
+        let mut streams = command(&own, "events streams", "b@localhost");
+        expect(&mut streams, 0, "found ex_esdb@localhost");
     });
 }
 

@@ -23,6 +23,11 @@ pub(super) trait Action {
         true
     }
 
+    /// Returns whether the command writes events.
+    fn acts(&self) -> bool {
+        false
+    }
+
     /// Returns whether the result depends on the node, so that the user must choose it.
     fn needs_named_node(&self) -> bool {
         false

@@ -107,6 +107,10 @@ fn check_streams() -> Result<(), Failure> {
 }
 
 impl Action for Append {
+    fn acts(&self) -> bool {
+        true
+    }
+
     fn check(&mut self) -> Result<(), Failure> {
         if self.event_type.is_none() {
             if std::io::stdin().is_terminal() {

@@ -135,6 +135,10 @@ pub(super) struct Import {
 }
 
 impl Action for Import {
+    fn acts(&self) -> bool {
+        true
+    }
+
     fn check(&mut self) -> Result<(), Failure> {
         self.opened.set(self.open_all()?);
         Ok(())

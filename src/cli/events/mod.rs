@@ -99,7 +99,12 @@ pub(crate) fn run(args: EventsArgs) -> Exit {
 fn run_action(args: With<impl Action + clap::Args>) -> Exit {
     let (node, store) = (args.node.as_deref(), args.store.as_deref());
     match Events::resolve(node, store, &args.flags, &Surroundings::of_this_process()) {
-        Ok(settings) => action::run(args.own, &settings),
+        Ok(mut settings) => {
+            if args.own.acts() {
+                settings.act();
+            }
+            action::run(args.own, &settings)
+        }
         Err(error) => visit::refused(error, &args.flags),
     }
 }

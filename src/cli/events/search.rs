@@ -8,20 +8,21 @@ use crate::cli::settings::{Events, Visit};
 use crate::cli::visit::{Failure, arrive, search};
 
 /// Connects to the node that the user has named. If there is none, it connects to `ex_esdb` on this
-/// host, or else to the first node of the cluster that knows the store. Returns the connection and
-/// the settings that were used for it.
+/// host, or else to the first node of the cluster that knows the store. If peers are given, either
+/// must be in their cluster. Returns the connection and the settings that were used for it.
 pub(super) async fn connect(settings: &Events) -> Result<(Visitor, Visit), Failure> {
     let mut failure = match arrive(&settings.visit).await {
-        Ok(visitor) => return Ok((visitor, settings.visit.clone())),
+        Ok(visitor) => return Ok((visitor, settings.visit.settled())),
         Err(failure) => failure,
     };
     let Some(search) = &settings.search else {
         return Err(failure);
     };
-    if [Exit::Unresolved, Exit::EpmdDown, Exit::NameUnknown].contains(&failure.exit) {
-        let search = search.as_ref().map_err(Failure::usage)?;
+    let is_absent = [Exit::Unresolved, Exit::EpmdDown, Exit::NameUnknown].contains(&failure.exit);
+    if is_absent || !settings.visit.peers.is_empty() {
+        let (search, base) = search.as_ref().map_err(Failure::usage)?;
         let check = async |visitor: &Visitor| knows_store(visitor, settings.store.as_ref()).await;
-        match search::first(search, &settings.visit, failure, check).await {
+        match search::first(search, base, failure, check).await {
             Ok(found) => return Ok(found),
             Err(last) => failure = last,
         }

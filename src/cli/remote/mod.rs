@@ -39,6 +39,10 @@ impl Command for RemoteArgs {
         &self.target
     }
 
+    fn acts(&self) -> bool {
+        true
+    }
+
     async fn run(&self, visitor: &Visitor, settings: &Visit) -> Result<Answer, Failure> {
         if settings.json {
             return Err(Failure::usage(

@@ -14,8 +14,9 @@ pub(crate) struct Events {
     /// The visit to the node that is given, or else to `ex_esdb` on this host.
     pub(crate) visit: Visit,
     pub(crate) store: Option<String>,
-    /// Is set if no node is given. An error counts only if this host has no `ex_esdb`.
-    pub(crate) search: Option<Result<Search, SettingsError>>,
+    /// Is set if no node is given: the search, and the settings that its nodes share. An error
+    /// counts only if `ex_esdb` on this host is not used.
+    pub(crate) search: Option<Result<(Search, Visit), SettingsError>>,
 }
 
 impl Events {
@@ -44,9 +45,14 @@ impl Events {
                 (Visit::to(".", Origin::Default, &mut from)?, None)
             }
             None => {
-                let visit = Visit::to("ex_esdb", Origin::Default, &mut from)?;
+                let mut visit = Visit::to("ex_esdb", Origin::Default, &mut from)?;
+                (visit.is_found, visit.peers) = (true, from.peers()?);
+                let base = match visit.peers.is_empty() {
+                    true => Ok(visit.clone()),
+                    false => visit.elsewhere(&mut from),
+                };
                 let search = Search::read(&mut from, &visit.warnings);
-                (visit, Some(search))
+                (visit, Some(search.and_then(|search| Ok((search, base?)))))
             }
         };
         Ok(Events {
@@ -54,5 +60,13 @@ impl Events {
             store,
             search,
         })
+    }
+
+    /// Marks the command as one that writes to the store; see [`Visit::act`].
+    pub(crate) fn act(&mut self) {
+        self.visit.act();
+        if let Some(Ok((_, base))) = &mut self.search {
+            base.acts = true;
+        }
     }
 }

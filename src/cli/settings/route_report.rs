@@ -53,9 +53,11 @@ pub(crate) fn route_report(
         &name.as_str(),
         found(node == "." || name != plan.peer.node),
     );
-    report
-        .0
-        .add("accepts", &plan.name_match().describe(&name), found(true));
+    let mut accepts = plan.name_match().describe(&name);
+    if let Some(required) = &plan.required_name {
+        accepts += &format!("; to run code or send, only {required}");
+    }
+    report.0.add("accepts", &accepts, found(true));
     let (first, second) = plan.hosts();
     let second = second.filter(|host| *host != first);
     let hosts: Vec<_> = [&*first].into_iter().chain(second.as_deref()).collect();

@@ -4,19 +4,14 @@ use std::net::Ipv4Addr;
 
 use beamlink::discovery::Access;
 use beamlink::gossip::Gossip;
-use beamlink::runtime::Route;
 use beamlink_wire::host::LocateError;
 
 use super::error::SettingsError;
 use super::origin::Origin;
 use super::resolve::{self, Resolver};
 use super::source::Surroundings;
-use super::visit::{Visit, VisitFlags};
+use super::visit::{ELSEWHERE, Visit, VisitFlags};
 use super::{Discover, Peer, exesdb, table};
-
-/// A placeholder for the node that a search will find. No node of this host can have this name, so
-/// no settings are copied from a running node.
-const ELSEWHERE: &str = "unknown@elsewhere.invalid";
 
 /// The places in which to search for a node. They are those that `join` would use with the same
 /// settings.
@@ -58,41 +53,43 @@ pub(crate) struct Cluster {
 
 impl Start {
     /// Finds the effective settings of a visit to `node`. Without one, the command takes the only
-    /// node of this host, or a node of the cluster.
+    /// node of this host, or a node of the cluster. A command that `acts` never searches a cluster.
     ///
     /// # Errors
     /// The first value that cannot be used, with its source.
     pub(crate) fn resolve(
         node: Option<&str>,
+        acts: bool,
         flags: &VisitFlags,
         surroundings: &Surroundings,
     ) -> Result<Start, SettingsError> {
         let (mut from, flags) = (Resolver::new(&flags.flags, surroundings)?, &flags.flags);
+        let may_search = node.is_none() && !acts;
         let here = Visit::to(node.unwrap_or("."), Origin::Argument("NODE"), &mut from);
         let absent = match here {
             Ok(mut visit) => {
                 visit.command_flags = from.command_flags(flags);
-                let search = node
-                    .is_none()
-                    .then(|| Search::of_files(&mut from, &visit.warnings));
+                if acts {
+                    visit.act();
+                }
+                if node.is_none() && from.beams.via.is_none() {
+                    visit.peers = from.peers()?;
+                }
+                let search = may_search.then(|| Search::of_files(&mut from, &visit.warnings));
                 let search = search.and_then(Result::ok).flatten();
                 let mut cluster = None;
-                if search.is_some() && visit.cookie_owner.is_some() {
+                if search.is_some() && visit.cookie_owner.is_some() && visit.peers.is_empty() {
                     visit.warnings.push(format!(
                         "{} is the only node of this host, and may not belong to the cluster in \
                          your file: give that cluster's cookie, or name a node",
                         visit.route.node
                     ));
-                } else if let Some(search) = search {
+                } else if let Some(search) = search
+                    && let Ok(mut base) = visit.elsewhere(&mut from)
+                {
                     // Prepare a search of the cluster as a fallback. It is used if the node of this
-                    // host refuses the given cookie, which shows that it belongs to another
-                    // cluster.
-                    let plan = from.plan(ELSEWHERE, Origin::Default)?;
-                    let base = Visit {
-                        route: Route::planned(&plan, visit.route.cookie.clone(), None, None),
-                        command_flags: from.command_flags(flags),
-                        ..visit.clone()
-                    };
+                    // host turns out to belong to another cluster.
+                    base.command_flags = from.command_flags(flags);
                     cluster = Some(Cluster {
                         search,
                         base,
@@ -106,8 +103,8 @@ impl Start {
             )) if node.is_none_or(|node| node == ".") => absent,
             Err(error) => return Err(error),
         };
-        match (Search::of_files(&mut from, &[]), node) {
-            (Ok(Some(search)), None) => {
+        match (Search::of_files(&mut from, &[]), may_search) {
+            (Ok(Some(search)), true) => {
                 let mut base = Visit::to(ELSEWHERE, Origin::Default, &mut from)?;
                 base.command_flags = from.command_flags(flags);
                 base.warnings.retain(|it| !search.warnings.contains(it));
@@ -120,11 +117,11 @@ impl Start {
                     }),
                 })
             }
-            (Ok(Some(_)), Some(_)) => {
+            (Ok(Some(_)), false) => {
                 let flags = flags.for_command();
                 Err(SettingsError::Unnamed { absent, flags })
             }
-            (Err(error), None) => Err(error),
+            (Err(error), true) => Err(error),
             _ => Err(absent.into()),
         }
     }
@@ -193,10 +190,16 @@ impl Search {
     pub(crate) fn visit(&self, base: &Visit, peer: Peer) -> Visit {
         let mut visit = base.of_other(peer.node.clone());
         visit.node_argument = peer.to_string();
+        if !self.peers.contains(&peer) {
+            visit.peers = self.peers.clone();
+        }
         let route = &mut visit.route;
         route.name_match = peer.name_match();
         (route.host, route.port) = (peer.host, peer.port);
         route.tls = self.access.tls.clone();
+        if base.acts {
+            visit.act();
+        }
         visit
     }
 }

@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 
 use beamlink::NodeName;
 use beamlink::node::Via;
-use beamlink::runtime::Route;
+use beamlink::runtime::{PeerAddress, Route};
+use beamlink_wire::host::peer::{Peer, is_loopback};
 use beamlink_wire::host::{Plan, Running};
 
 use super::error::SettingsError;
@@ -15,6 +16,10 @@ use super::origin::Origin;
 use super::resolve::{self, Resolver};
 use super::source::{Sources, Surroundings};
 use super::table::{self, Setting};
+
+/// A placeholder for the node that a search will find. No node of this host can have this name, so
+/// no settings are copied from a running node.
+pub(super) const ELSEWHERE: &str = "unknown@elsewhere.invalid";
 
 /// The flags of a command that visits a peer.
 pub(crate) type VisitFlags = Only<Visiting>;
@@ -75,6 +80,11 @@ pub(crate) struct Visit {
     pub(crate) command_flags: String,
     /// Whether the user has left the choice of the node to us.
     pub(crate) is_found: bool,
+    /// If there are any, the node must be one of these, or be connected to one. They are set only
+    /// while the command chooses its node.
+    pub(crate) peers: Vec<Peer>,
+    /// Whether the command runs the user's code, sends a message or writes to a store.
+    pub(crate) acts: bool,
     /// The name that stands before each result, if the command runs on several nodes.
     pub(crate) label: Option<NodeName>,
     /// Where the cookies came from.
@@ -98,8 +108,59 @@ impl Visit {
             route: self.route.to(node),
             plan: None,
             is_found: false,
+            ..self.settled()
+        }
+    }
+
+    /// Returns the settings for a node that has been chosen. They still lead to it after a restart,
+    /// when it may not be connected to a peer yet.
+    pub(crate) fn settled(&self) -> Visit {
+        Visit {
+            peers: Vec::new(),
             ..self.clone()
         }
+    }
+
+    /// Returns the port of the node, if it was copied from the settings of a running node.
+    pub(crate) fn borrowed_port(&self) -> Option<u16> {
+        match (self.route.port, self.route.ports) {
+            (None, PeerAddress::Port(port)) if self.has_port_of_node => Some(port),
+            _ => None,
+        }
+    }
+
+    /// Marks the visit as one that does not only look. At a borrowed port, it then refuses a node
+    /// with another name.
+    pub(super) fn act(&mut self) {
+        self.acts = true;
+        let required = match &self.plan {
+            Some(plan) => plan.required_name.clone(),
+            None => Some(self.route.node.clone())
+                .filter(|node| self.borrowed_port().is_some() && !is_loopback(node.host())),
+        };
+        if let Some(name) = required {
+            self.route.require_name(&name);
+        }
+    }
+
+    /// Returns the settings for the nodes that a search finds. They have a cookie that the user has
+    /// given, but nothing of the node of this host, which may belong to another cluster.
+    pub(super) fn elsewhere(&self, from: &mut Resolver<'_>) -> Result<Visit, SettingsError> {
+        let plan = from.plan(ELSEWHERE, Origin::Default)?;
+        // Do not read a given cookie again, because its file may be a pipe.
+        let (cookie, _, cookie_origins) = match self.cookie_owner {
+            Some(_) => from.cookies(&plan)?,
+            None => (self.route.cookie.clone(), None, self.cookie_origins.clone()),
+        };
+        let (_, _, port_origin) = from.port_of(&plan);
+        Ok(Visit {
+            route: Route::planned(&plan, cookie, None, None),
+            port_origin: (port_origin != Origin::Default).then(|| port_origin.to_string()),
+            has_port_of_node: matches!(port_origin, Origin::Node(_)),
+            cookie_origins,
+            cookie_owner: None,
+            ..self.settled()
+        })
     }
 
     /// Reads the settings of a visit to `node`, and takes the warnings of `from`.
@@ -125,6 +186,8 @@ impl Visit {
             has_port_of_node: matches!(port_origin, Origin::Node(_)),
             command_flags: String::new(),
             is_found: node == ".",
+            peers: Vec::new(),
+            acts: false,
             label: None,
             cookie_origins,
             elapsed: via.map_or(Duration::ZERO, |_| begin.elapsed()),

@@ -2,6 +2,7 @@
 
 use std::future::pending;
 use std::pin::pin;
+use std::rc::Rc;
 use std::time::Duration;
 
 use beamlink::NodeName;
@@ -10,9 +11,12 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 
 use super::answer::tell_of;
-use super::listed;
+use super::listed::{self, Missed};
 use super::silence::Listener;
-use super::{Answer, Command, Deadline, Failure, ask, find, prepare, reach, run_on, runs_on_beam};
+use super::{
+    Answer, Command, Deadline, Failure, ask, find, leave_if_last, prepare, reach, run_on,
+    runs_on_beam,
+};
 use crate::cli::exit::Exit;
 use crate::cli::settings::{Start, Visit};
 use crate::cli::{console, foreign, limits};
@@ -81,19 +85,21 @@ async fn run_on_all(command: impl ForAll, start: &Start) -> Result<Answer, Failu
     };
     let (mut status, mut postponed) = (Exit::Done, Vec::new());
     let largest = limits::message_among(others.len() + 1);
-    let others = others.into_iter().map(|(node, host)| {
+    let (shares_names, first) = (listed::shares_names(&first, &settings), Rc::new(first));
+    let others = others.into_iter().map(|node| {
         let mut settings = own.of_other(node.clone());
-        (settings.label, settings.route.host) = (Some(node), host.as_ref().ok().cloned().flatten());
-        (settings, host.map(|_| None))
+        settings.label = Some(node);
+        match shares_names {
+            true => (settings, Way::Name),
+            false => (settings, Way::Listed(first.clone())),
+        }
     });
-    let mut visits: FuturesUnordered<_> = [(own.clone(), Ok(Some(first)))]
+    let mut ways: Vec<_> = others.collect();
+    ways.push((own, Way::First(first)));
+    let mut visits: FuturesUnordered<_> = ways
         .into_iter()
-        .chain(others)
-        .map(async |(settings, visitor)| {
-            let outcome = match visitor {
-                Ok(visitor) => visit(&command, &settings, deadline, visitor, largest).await,
-                Err(failure) => Some(Err(failure)),
-            };
+        .map(async |(settings, way)| {
+            let outcome = visit(&command, &settings, deadline, way, largest).await;
             (settings.label, outcome)
         })
         .collect();
@@ -130,38 +136,63 @@ async fn run_on_all(command: impl ForAll, start: &Start) -> Result<Answer, Failu
 async fn list(
     command: &impl Command,
     start: &Start,
-) -> Result<(Visitor, Visit, Vec<(NodeName, listed::Host)>), Failure> {
+) -> Result<(Visitor, Visit, Vec<NodeName>), Failure> {
     let (visitor, settings) = find(command, start).await?;
     let nodes = ask(&visitor, &settings, "nodes", "visible").await?;
     let nodes = NodeName::all_in(&nodes);
-    let hosts = nodes
-        .iter()
-        .map(|node| listed::host_of(node, &visitor, &settings));
-    let hosts = futures_util::future::join_all(hosts).await;
     // With `--via`, start its command for all nodes in advance. Any passwords must be typed before
     // `top` takes over the screen, and all nodes should begin at the same time.
     if let (Some(via), count) = (settings.route.via.clone(), nodes.len()) {
         let reserved = tokio::task::spawn_blocking(move || via.reserve(count)).await;
         reserved.map_err(|error| Failure::new(Exit::NotStarted, error))??;
     }
-    Ok((visitor, settings, nodes.into_iter().zip(hosts).collect()))
+    Ok((visitor, settings, nodes))
+}
+
+/// How a visit gets its connection.
+enum Way {
+    /// It is that to the first node.
+    First(Rc<Visitor>),
+    /// It dials the name, which cannot lead to a namesake.
+    Name,
+    /// It dials a node, and has this first node confirm it.
+    Listed(Rc<Visitor>),
+}
+
+/// Returns the connection for a visit and its settings, or `None` if the node is not a BEAM.
+async fn connect(
+    command: &impl Command,
+    settings: &Visit,
+    way: Way,
+) -> Result<Option<(Rc<Visitor>, Visit)>, Failure> {
+    let mut settings = settings.clone();
+    let visitor = match way {
+        Way::First(first) => first,
+        Way::Name => Rc::new(reach(command, &settings).await?),
+        Way::Listed(first) => {
+            let connected = listed::connect(&first, &settings).await;
+            leave_if_last(first, &settings).await;
+            match connected {
+                Ok(beam) => return Ok(beam.map(|(visitor, found)| (Rc::new(visitor), found))),
+                // Wait without comparing, because a node has a new offset after its restart.
+                Err(Missed::Absent(last, _)) if command.waits() => settings = *last,
+                Err(Missed::Absent(_, failure) | Missed::Unproven(failure)) => return Err(failure),
+            }
+            Rc::new(reach(command, &settings).await?)
+        }
+    };
+    let is_beam = runs_on_beam(&visitor, &settings).await?;
+    Ok(is_beam.then_some((visitor, settings)))
 }
 
 async fn visit(
     command: &impl ForAll,
     settings: &Visit,
     deadline: Deadline,
-    visitor: Option<Visitor>,
+    way: Way,
     largest_message: usize,
 ) -> Outcome {
-    let arriving = async {
-        let visitor = match visitor {
-            Some(visitor) => visitor,
-            None => reach(command, settings).await?,
-        };
-        visitor.runtime().limit_messages(largest_message);
-        Ok(runs_on_beam(&visitor, settings).await?.then_some(visitor))
-    };
+    let arriving = connect(command, settings, way);
     let given_up = async {
         command.ended().await;
         tokio::time::sleep(GRACE).await;
@@ -177,8 +208,9 @@ async fn visit(
     };
     drop(listener);
     match arrived.transpose()? {
-        Ok(visitor) => {
-            let arrival = async { Ok((visitor, settings.clone())) };
+        Ok((visitor, found)) => {
+            visitor.runtime().limit_messages(largest_message);
+            let arrival = async { Ok((visitor, found)) };
             Some(run_on(command, settings, deadline, arrival).await)
         }
         Err(failure) => Some(Err(failure)),

@@ -73,6 +73,10 @@ impl Command for ApplyArgs {
         &self.target
     }
 
+    fn acts(&self) -> bool {
+        true
+    }
+
     fn printed(&self) -> Option<&PrintedByNode> {
         Some(&self.printed)
     }

@@ -88,7 +88,10 @@ impl Failure {
                     there,
                 ]
             }
-            _ if is_namesake => [plan.map(any_namesake), None],
+            _ if is_namesake => [
+                borrowed_port(settings).or_else(|| plan.map(any_namesake)),
+                None,
+            ],
             _ => [None, None],
         };
         let form = plan.and_then(|plan| right_form(plan, failure.exit));
@@ -123,6 +126,22 @@ fn any_namesake(plan: &Plan) -> String {
         ""
     };
     format!("if you mean that node, write {}{cookie}", quoted(&node))
+}
+
+/// Returns a hint for the case that another node has answered at a port that was copied from a
+/// running node. A port that the user gives may lead to a node with any host.
+fn borrowed_port(settings: &Visit) -> Option<String> {
+    let (port, origin) = (settings.borrowed_port()?, settings.port_origin.as_ref()?);
+    let node = &settings.node_argument;
+    // Add nothing if the user has written the host twice, which asks for exactly this node.
+    (!node.contains('=')).then(|| {
+        format!(
+            "port {port} is from {origin}: write {} with the node's own port, or {} if you mean \
+             the node that answered",
+            quoted(&format!("{node}=PORT")),
+            quoted(&format!("{node}={port}")),
+        )
+    })
 }
 
 /// Returns a hint on how to write the node argument, if the user may have written `node:port`

@@ -9,6 +9,7 @@ mod groups;
 pub(crate) mod json;
 mod listed;
 mod nodes;
+mod peers;
 pub(crate) mod pids;
 mod ping;
 mod printed;
@@ -22,6 +23,7 @@ pub(crate) mod words;
 
 use std::future::Future;
 use std::pin::{Pin, pin};
+use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use beamlink::Cookie;
@@ -33,6 +35,7 @@ use beamlink::term::Term;
 use beamlink_node::block_on;
 use beamlink_wire::host::peer::is_loopback;
 use beamlink_wire::host::{Host, Machine};
+use futures_util::TryFutureExt as _;
 use tokio::runtime::Builder;
 
 pub(crate) use answer::{Answer, Format, refused, structs, tell};
@@ -109,7 +112,9 @@ impl Target {
     /// Lets the argument `node` default to the only node of the host.
     pub(crate) fn only_node_by_default(node: clap::Arg) -> clap::Arg {
         if node.get_id() == "node" {
-            node.required(false).default_value(".")
+            // Set no default value, because a `.` that the user has written overrides any peers.
+            let help = node.get_help().map(ToString::to_string).unwrap_or_default();
+            node.required(false).help(format!("{help} [default: .]"))
         } else {
             node
         }
@@ -129,6 +134,11 @@ pub(crate) trait Command {
     /// What remote code prints, where it runs any.
     fn printed(&self) -> Option<&PrintedByNode> {
         None
+    }
+
+    /// Whether it runs the user's code or sends a message, and does not only look.
+    fn acts(&self) -> bool {
+        false
     }
 
     /// Whether it waits for a node that is not there.
@@ -160,7 +170,8 @@ pub(crate) fn run(mut command: impl Command) -> Exit {
     let answer = async {
         let command = command;
         let deadline = Deadline::from_now(&start.visit);
-        run_on(&command, &start.visit, deadline, find(&command, &start)).await
+        let arrival = find(&command, &start).map_ok(|(visitor, found)| (Rc::new(visitor), found));
+        run_on(&command, &start.visit, deadline, arrival).await
     };
     in_tokio(start.visit.json, pin!(answer))
 }
@@ -168,7 +179,8 @@ pub(crate) fn run(mut command: impl Command) -> Exit {
 /// Returns the settings of a command whose words make sense. Otherwise it tells the user why not.
 fn prepare(command: &mut impl Command) -> Result<Start, Exit> {
     let Target { node, flags } = command.target();
-    let start = Start::resolve(node.as_deref(), flags, &Surroundings::of_this_process());
+    let surroundings = Surroundings::of_this_process();
+    let start = Start::resolve(node.as_deref(), command.acts(), flags, &surroundings);
     let start = start.map_err(|error| refused(error, flags))?;
     begin(&start.visit);
     match command.check() {
@@ -179,7 +191,7 @@ fn prepare(command: &mut impl Command) -> Result<Start, Exit> {
 
 /// Connects to the node that the command is for, and returns the settings of that visit.
 async fn find(command: &impl Command, start: &Start) -> Result<(Visitor, Visit), Failure> {
-    let here = async { Ok((reach(command, &start.visit).await?, start.visit.clone())) };
+    let here = async { Ok((reach(command, &start.visit).await?, start.visit.settled())) };
     let Some(cluster) = &start.cluster else {
         return here.await;
     };
@@ -193,6 +205,8 @@ async fn find(command: &impl Command, start: &Start) -> Result<(Visitor, Visit),
                     exit: Exit::Cookie, ..
                 },
             ) => failure,
+            // With peers, go on after any failure, because the node is not known to be theirs.
+            Err(failure) if !start.visit.peers.is_empty() => failure,
             result => return result,
         },
     };
@@ -228,7 +242,7 @@ async fn run_on(
     command: &impl Command,
     settings: &Visit,
     deadline: Deadline,
-    arrival: impl Future<Output = Result<(Visitor, Visit), Failure>>,
+    arrival: impl Future<Output = Result<(Rc<Visitor>, Visit), Failure>>,
 ) -> Result<Answer, Failure> {
     let mut connected = None;
     let visited = async {
@@ -237,10 +251,11 @@ async fn run_on(
         result.map_err(|failure| with_cause(failure, visitor))
     };
     let visited = deadline.run(visited).await;
-    let settings = connected
-        .as_ref()
-        .map_or(settings, |(_, settings)| settings);
-    leave(connected.as_ref().map(|(visitor, _)| visitor), settings).await;
+    let (visitor, found) = connected.unzip();
+    let settings = found.as_ref().unwrap_or(settings);
+    if let Some(visitor) = visitor {
+        leave_if_last(visitor, settings).await;
+    }
     let visited = visited.unwrap_or_else(|limit| command.timed_out(settings, limit));
     match command.printed() {
         Some(printed) => answer::with_output(visited, &printed.of(settings)),
@@ -257,6 +272,11 @@ pub(crate) async fn leave(visitor: Option<&Visitor>, settings: &Visit) {
         // that it arrived.
         visitor.runtime().drain(time_to_leave(settings)).await;
     }
+}
+
+/// Calls [`leave`] unless another visit of `--all` still asks this node.
+async fn leave_if_last(visitor: Rc<Visitor>, settings: &Visit) {
+    leave(Rc::into_inner(visitor).as_ref(), settings).await;
 }
 
 /// Returns the part of `--timeout` that is kept for [`leave`].
@@ -342,6 +362,7 @@ impl Deadline {
 /// Connects to the node of `settings`, and tells the user if it has another name.
 pub(crate) async fn arrive(settings: &Visit) -> Result<Visitor, Failure> {
     let visitor = connect(settings).await?;
+    peers::check(&visitor, settings).await?;
     let named = settings.plan.as_ref().map(|plan| &plan.peer.node);
     let (peer, own_name) = (named.unwrap_or(&settings.route.node), visitor.peer());
     if settings.is_found {

@@ -50,6 +50,10 @@ impl Command for RpcArgs {
         &self.target
     }
 
+    fn acts(&self) -> bool {
+        true
+    }
+
     fn printed(&self) -> Option<&PrintedByNode> {
         Some(&self.printed)
     }

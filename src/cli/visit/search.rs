@@ -38,7 +38,7 @@ pub(crate) async fn first(
         let settings = search.visit(base, peer);
         let visitor = arrive(&settings).await?;
         check(&visitor).await?;
-        Ok::<_, Failure>((visitor, settings, how))
+        Ok::<_, Failure>((visitor, settings.settled(), how))
     };
     let peers = search.peers.iter().cloned();
     let mut visits: FuturesUnordered<_> = peers.map(|it| visit(it, "among the peers")).collect();
@@ -55,9 +55,9 @@ pub(crate) async fn first(
                     console::note(foreign::line(&format!("found {} {how}", visitor.peer())));
                     return Ok((visitor, settings));
                 }
-                // Do not replace an earlier failure with that of a node that failed `check`. A
-                // failed check is the least likely reason why the search finds no node.
-                Err(last) if failure.is_some() && last.exit == Exit::Remote => {}
+                // Do not replace an earlier failure with that of a node that failed `check`, or is
+                // of another cluster. That is the least likely reason why the search finds no node.
+                Err(Failure { exit: Exit::Remote | Exit::Usage, .. }) if failure.is_some() => {}
                 Err(last) => failure = Some(last),
             },
             Some((node, how)) = found.next() => {

@@ -73,6 +73,10 @@ impl Command for CallArgs {
         &self.message.target
     }
 
+    fn acts(&self) -> bool {
+        true
+    }
+
     fn check(&mut self) -> Result<(), Failure> {
         self.message.check()
     }
@@ -137,6 +141,10 @@ impl Command for CastArgs {
         &self.message.target
     }
 
+    fn acts(&self) -> bool {
+        true
+    }
+
     fn check(&mut self) -> Result<(), Failure> {
         self.message.check()
     }
@@ -149,6 +157,10 @@ impl Command for CastArgs {
 impl Command for SendArgs {
     fn target(&self) -> &Target {
         &self.message.target
+    }
+
+    fn acts(&self) -> bool {
+        true
     }
 
     fn check(&mut self) -> Result<(), Failure> {

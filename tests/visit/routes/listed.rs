@@ -145,7 +145,86 @@ fn a_listed_node_that_cannot_be_compared_is_not_taken_for_its_namesake() {
         });
         let pid = peers[0].wait_line(LIMIT, |line| line.starts_with("pid "));
         signal(pid["pid ".len()..].parse().unwrap(), "STOP");
-        let said = expect(&mut who_on_all(web1, "app=9000"), 13, "use --via");
+        let mut all = who_on_all(web1, "app=9000");
+        let said = expect(&mut all, 16, "lists this node, but got no answer from it");
         assert_eq!(answers_by_host(&said), [0, 1], "{said:?}");
+        assert_eq!(said.stderr.matches("use --via").count(), 1, "{said:?}");
+    });
+}
+
+/// Starts `app` on web2 at the port 9001, and `db` beside it under `name`.
+fn pair_on(web2: &Namespace, name: &str) -> [Program; 2] {
+    let app = erl(
+        web2,
+        "-name app@web2.prod.test -kernel inet_dist_listen_min 9001",
+    );
+    let line = format!("erl -setcookie {COOKIE} -name {name}");
+    [
+        app,
+        start(web2, &line, "pong = net_adm:ping('app@web2.prod.test')"),
+    ]
+}
+
+/// One Compose stack has the same addresses on a server and on a laptop.
+#[test]
+#[ignore = "system"]
+fn a_namesake_at_the_same_address_gets_no_code() {
+    on_hosts(|web1, web2| {
+        for host in [web1, web2] {
+            let route = ["route", "add", "local", "10.9.9.9", "dev", "lo"];
+            assert!(host.command("ip").args(route).status().unwrap().success());
+        }
+        web2.set_hosts(&format!("{HOSTS}10.9.9.9 db.test\n"));
+        let (_copy, _pair) = (erl(web1, "-name db@db.test"), pair_on(web2, "db@db.test"));
+        for line in ["", "10.9.9.9 db.test\n"] {
+            web1.set_hosts(&format!("{HOSTS}{line}"));
+            let said = expect(&mut who_on_all(web1, "app=web2:9001"), 13, "use --via");
+            assert_eq!(answers_by_host(&said), [0, 1], "{said:?}");
+        }
+    });
+}
+
+#[test]
+#[ignore = "system"]
+fn finding_the_listed_nodes_reads_no_process_of_the_first() {
+    const PROCESSES: u64 = 20_000;
+    on_hosts(|web1, web2| {
+        let _pair = pair_on(web2, "db@web1.staging.test");
+        let on_app = |code: &str| {
+            let mut command = run(web2, BINARY, &["rpc", "app", "--erlang", code]);
+            expect(&mut command, 0, "");
+        };
+        let apply = |words: &[&str]| {
+            let mut command = run(web1, BINARY, &["apply", "app@web2.prod.test", "erlang"]);
+            expect(command.args(words).env("RELEASE_COOKIE", COOKIE), 0, "").stdout
+        };
+        let reductions = || {
+            let answer = apply(&["statistics", "[:exact_reductions]"]);
+            answer[1..answer.find(',').unwrap()].parse::<u64>().unwrap()
+        };
+        on_app(&format!(
+            "[spawn(timer, sleep, [infinity]) || _ <- lists:seq(1, {PROCESSES})], \
+             inet:getaddr(\"web1\", inet)."
+        ));
+        let before = reductions();
+        assert_eq!(apply(&["node", "[]", "--all"]).lines().count(), 2);
+        let work = reductions() - before;
+        assert!(work < PROCESSES, "{work} reductions");
+    });
+}
+
+#[test]
+#[ignore = "system"]
+fn a_silent_first_node_is_named_and_no_namesake_is_blamed() {
+    on_hosts(|web1, web2| {
+        let stall = "nomatch =:= binary:match(Data, <<\"time_offset\">>) \
+                     orelse timer:sleep(infinity), gen_tcp:send";
+        let _forwarder = start(web1, "erl", &FORWARD.replace("gen_tcp:send", stall));
+        let _pair = pair_on(web2, "db@172.20.0.3");
+        let mut all = who_on_all(web1, "app=9000");
+        all.args(["--timeout", "8s"]);
+        let said = expect(&mut all, 16, "app@web2.prod.test did not answer when asked");
+        assert!(!said.stderr.contains("another node"), "{said:?}");
+        assert!(!said.stdout.contains("db@"), "{said:?}");
     });
 }

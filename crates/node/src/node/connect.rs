@@ -312,10 +312,15 @@ impl Connect {
             }
             tls => tls,
         };
-        Ok(Route {
+        let mut route = Route {
             second_cookie,
             ..Route::planned(&plan, cookie, tls, host.via)
-        })
+        };
+        // Treat each program as one that runs code, because every visitor can.
+        if let Some(name) = &plan.required_name {
+            route.require_name(name);
+        }
+        Ok(route)
     }
 }
 

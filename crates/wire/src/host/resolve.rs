@@ -6,7 +6,7 @@ use super::Beam;
 use super::peer::{self, Peer};
 use super::survey::{Lead, LocateError, Running, Survey};
 use crate::epmd::DEFAULT_PORT;
-use crate::name_match::is_same;
+use crate::name_match::{first_label, is_same};
 use crate::shell::quoted;
 use crate::{NameMatch, NodeName};
 
@@ -65,6 +65,9 @@ pub struct Plan {
     pub takes_cookie: bool,
     /// What runs on the host, if that may explain a failure.
     pub hint: Option<String>,
+    /// The name that the node must have before a command runs code on it or sends to it. It is set
+    /// if `peer_port` is copied from a running node, because any node may have that port.
+    pub required_name: Option<NodeName>,
     /// Whether the port is copied from a running node that has the same name before the `@`, but is
     /// not the node that is meant. That node must then be refused if it answers.
     pub(super) has_borrowed_port: bool,
@@ -175,11 +178,15 @@ impl Survey {
         let fixed_port = model.and_then(Running::fixed_port);
         let may_lend_cookie = self.is_far_end || lender.is_some() || local.is_some();
         let has_cookie_to_lend = may_lend_cookie && model.is_some_and(Running::is_readable);
+        let copied_port = fixed_port.filter(|_| !given.asks_epmd);
+        let copies_port = copied_port.is_some() && peer.port.or(given.peer_port).is_none();
+        let names_host = given.node.contains('@') && !self.stands_for_host(&peer, local);
         Ok(Plan {
             text: text.to_owned(),
             machine,
             epmd_port: epmd_port.unwrap_or(searched_port),
-            peer_port: given.peer_port.or(fixed_port.filter(|_| !given.asks_epmd)),
+            peer_port: given.peer_port.or(copied_port),
+            required_name: (copies_port && names_host).then(|| peer.node.clone()),
             local: local.cloned(),
             model: model.cloned(),
             takes_cookie: !given.has_cookie && has_cookie_to_lend,
@@ -197,6 +204,15 @@ impl Survey {
             other_namesake,
             peer,
         })
+    }
+
+    /// Returns whether the host in `peer` only says "this host", and so nothing about the node's
+    /// name. A domain is ignored only for a `local` node: `web1.staging` need not be our `web1`.
+    fn stands_for_host(&self, peer: &Peer, local: Option<&Running>) -> bool {
+        let host = peer.node.host();
+        self.is_own_host(host)
+            || host == LOOPBACK
+            || local.is_some() && self.is_own_host(first_label(host))
     }
 
     /// Decides on which machine to look for `peer`. That is normally the host that the user wrote.

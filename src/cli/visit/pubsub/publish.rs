@@ -162,6 +162,10 @@ impl Command for PublishArgs {
         &self.target
     }
 
+    fn acts(&self) -> bool {
+        true
+    }
+
     fn check(&mut self) -> Result<(), Failure> {
         self.read(&Pids::default()).map(drop)
     }

@@ -106,6 +106,17 @@ impl Route {
         }
     }
 
+    /// Makes the route refuse a node that is not called `written`, apart from letter case and a
+    /// missing domain. It still dials the same host.
+    #[doc(hidden)]
+    pub fn require_name(&mut self, written: &NodeName) {
+        if !NameMatch::Fitting.allows(written, &self.node) {
+            self.host = Some(self.host().to_owned());
+            self.node = written.clone();
+        }
+        self.name_match = NameMatch::Fitting;
+    }
+
     /// Returns a route to another node of the same cluster.
     ///
     /// It resets `host`, `port`, `any_host` and `is_local`, and keeps the other settings. The node

@@ -234,3 +234,42 @@ fn the_node_of_another_user_needs_a_cookie_or_that_user() {
         );
     }
 }
+
+#[test]
+fn a_copied_port_requires_the_written_name_unless_that_stands_for_this_host() {
+    let without_epmd = "-start_epmd false -erl_epmd_port 6789";
+    let survey = web1(vec![running(1, "app@10.0.0.7", without_epmd, None)]);
+    let required = |node, peer_port| {
+        let given = Given {
+            node,
+            settings_of: Some("app"),
+            peer_port,
+            ..Given::default()
+        };
+        survey
+            .resolve(&given)
+            .unwrap()
+            .required_name
+            .map(|name| name.to_string())
+    };
+    for node in [
+        "app@web2",
+        "app@10.0.0.8",
+        "app@127.0.0.2",
+        "app@web1.staging.test",
+    ] {
+        assert_eq!(required(node, None).as_deref(), Some(node));
+        assert_eq!(required(node, Some(6789)), None, "{node}");
+    }
+    for node in [
+        ".",
+        "app",
+        "app=web2",
+        "app@localhost",
+        "app@127.0.0.1",
+        "app@WEB1",
+        "app@web2=6789",
+    ] {
+        assert_eq!(required(node, None), None, "{node}");
+    }
+}

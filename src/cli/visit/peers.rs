@@ -1,0 +1,66 @@
+//! Keeps a command that chooses its node itself within the cluster of the given peers.
+
+use beamlink::NodeName;
+use beamlink::node::Visitor;
+use beamlink_wire::NameMatch;
+use beamlink_wire::host::peer::is_loopback;
+
+use super::{Failure, ask, is_beam, leave};
+use crate::cli::settings::{Peer, Visit};
+
+/// Fails unless the node of `visitor` is one of `settings.peers`, or is connected to one. Every
+/// node passes if there are no peers.
+pub(super) async fn check(visitor: &Visitor, settings: &Visit) -> Result<(), Failure> {
+    let Some(example) = settings.peers.first() else {
+        return Ok(());
+    };
+    let mut nodes = vec![visitor.peer().clone()];
+    if is_beam(visitor.runtime()) {
+        nodes.extend(NodeName::all_in(
+            &ask(visitor, settings, "nodes", "visible").await?,
+        ));
+    }
+    let is_peer = |node| settings.peers.iter().any(|peer| is_named(peer, node));
+    if nodes.iter().any(is_peer) {
+        return Ok(());
+    }
+    leave(Some(visitor), settings).await;
+    let node = visitor.peer();
+    Err(Failure::usage(format!(
+        "found {node}, which is not known to be in the cluster of the peers in your settings, such \
+         as {example}: name the node that you mean"
+    )))
+}
+
+/// Returns whether the name `node` proves that it is `peer`. It does not if `peer` is dialled at
+/// another address, or at a port that may be forwarded: a local copy can have the same names.
+fn is_named(peer: &Peer, node: &NodeName) -> bool {
+    let may_be_forwarded = peer.port.is_some() && is_loopback(peer.node.host());
+    // Only the peer may lack the domain: our `db1` need not be `db1.staging`.
+    let is_as_specific = node.host().len() >= peer.node.host().len();
+    let is_direct = peer.host.is_none() && !may_be_forwarded;
+    is_direct && is_as_specific && NameMatch::Fitting.allows(&peer.node, node)
+}
+
+#[cfg(test)]
+mod tests {
+    use beamlink_wire::host::peer::parse;
+
+    use super::*;
+
+    #[test]
+    fn a_name_proves_nothing_if_the_peer_is_dialled_elsewhere() {
+        for (peer, node, expected) in [
+            ("shop@db1", "shop@db1", true),
+            ("shop@DB1=9000", "shop@db1.prod.test", true),
+            ("shop@localhost", "shop@localhost", true),
+            ("shop@staging", "shop@laptop", false),
+            ("shop@db1.staging.test", "shop@db1", false),
+            ("shop@localhost=9000", "shop@localhost", false),
+            ("shop@shop=staging:9000", "shop@shop", false),
+        ] {
+            let is_peer = is_named(&parse(peer, "laptop").unwrap(), &node.parse().unwrap());
+            assert_eq!(is_peer, expected, "{peer} and {node}");
+        }
+    }
+}
