@@ -139,6 +139,22 @@ fn a_cluster_without_epmd_is_healthy() {
     });
 }
 
+/// The doctor once advised to stop "that program", which was the healthy node.
+#[test]
+#[ignore = "system"]
+fn a_node_on_the_port_of_epmd_is_not_another_program() {
+    on_hosts(|hosts| {
+        let flags = ["-start_epmd", "false", "-erl_epmd_port", "4369"];
+        let name = ["-sname", "app@node0", "-setcookie", "another_cookie"];
+        let node = erl(&hosts[0], &[&flags, &name], &[]);
+        let output = beamlink(&hosts[0], &[], &["doctor", "--only", "host", "--json"]);
+        let report: Value = serde_json::from_slice(&output.stdout).unwrap();
+        assert_eq!(report["host"]["epmd"], "none", "{report:#}");
+        assert!(!report["findings"].to_string().contains("epmd-alien"));
+        assert_eq!(node.output().trim(), "ready", "the node has logged nothing");
+    });
+}
+
 #[test]
 #[ignore = "system"]
 fn long_names_without_a_dot_are_blamed_and_not_the_right_one() {

@@ -10,13 +10,18 @@ use beamlink_node::resolve::lookup_host;
 use if_addrs::{IfAddr, Ifv4Addr};
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
 
 use super::cookie_source::CookieSource;
-use crate::NodeName;
+use crate::dist::HandshakeError;
 use crate::epmd::{self, AskError};
 use crate::gossip::{Gossip, GossipError, GossipSocket, Groups, Joining, Notice};
 use crate::interfaces::configured_broadcast;
+use crate::node::Visitor;
 use crate::proc_net::{self, LISTEN};
+use crate::runtime::DialError;
+use crate::{Cookie, NodeName};
 
 /// The time limit for each question. A program that answers does so within milliseconds.
 const LIMIT: Duration = Duration::from_secs(2);
@@ -111,7 +116,7 @@ fn as_route<S: Serializer>(
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Epmd {
-    /// No program listens on the port.
+    /// No program listens on the port, or a node does. A cluster without EPMD may use its port.
     None,
     /// An EPMD.
     Running {
@@ -195,7 +200,7 @@ impl Facts {
 }
 
 async fn resolve(host: &str) -> Vec<IpAddr> {
-    match tokio::time::timeout(LIMIT, lookup_host(host, 0)).await {
+    match timeout(LIMIT, lookup_host(host, 0)).await {
         Ok(Ok(found)) => {
             let found: BTreeSet<IpAddr> = found.iter().map(|address| address.ip()).collect();
             found.into_iter().collect()
@@ -337,7 +342,7 @@ async fn echo(gossip: &Gossip, to: SocketAddr, receiver: &GossipSocket) -> Optio
                 }
             }
         };
-        if let Ok(returned) = tokio::time::timeout(wait, returned).await {
+        if let Ok(returned) = timeout(wait, returned).await {
             return Some(returned);
         }
     }
@@ -362,7 +367,8 @@ fn described(lines: Vec<proc_net::SocketLine>) -> Vec<String> {
 
 impl Epmd {
     async fn look(port: u16) -> Epmd {
-        let answer = epmd::names((Ipv4Addr::LOCALHOST, port).into(), LIMIT).await;
+        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+        let answer = epmd::names(address, LIMIT).await;
         let holders = || {
             let listens =
                 |line: &proc_net::SocketLine| line.state == LISTEN && line.local.port() == port;
@@ -379,10 +385,26 @@ impl Epmd {
                 nodes,
             },
             Err(AskError::Unreachable { .. }) => Epmd::None,
+            Err(_) if timeout(LIMIT, is_node(address)).await == Ok(Some(true)) => Epmd::None,
             Err(error) => Epmd::Other {
                 holders: holders(),
                 error: error.to_string(),
             },
         }
     }
+}
+
+/// Returns whether a node listens at `address`. This dials a name that no node has, so the
+/// handshake ends when the node tells its own, before a cookie is checked or a line is logged.
+async fn is_node(address: SocketAddr) -> Option<bool> {
+    let stream = TcpStream::connect(address).await.ok()?;
+    let visitor = Visitor::to(&"unknown@unknown".parse().ok()?, Cookie::new("unknown"));
+    let error = visitor.over(stream, address).await.err()?;
+    let DialError::Handshake(failure) = error else {
+        return None;
+    };
+    Some(matches!(
+        failure.error,
+        HandshakeError::WrongName { .. } | HandshakeError::Tls
+    ))
 }
