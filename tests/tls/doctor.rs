@@ -101,6 +101,47 @@ fn sound(otp: &Otp) -> Result<(), Missing> {
     Ok(())
 }
 
+/// OTP 25 accepts these client options. Later releases refuse them, and log nothing.
+#[test]
+#[ignore = "system"]
+fn a_client_option_that_otp_refuses_is_named_without_its_value() {
+    let test = |otp: Otp| -> Result<(), Missing> {
+        let ground = TlsHost::new(&otp)?;
+        let own = ground.certificates.host("localhost")?;
+        let none = "{verify, verify_none}";
+        let good = ground.certificates.optfile("good", &own, none, none)?;
+        let mut peer = beam(&ground, "tls_peer@localhost", &good);
+        if peer.value("System.otp_release()") == "\"25\"" {
+            return Ok(());
+        }
+        for (name, options, value) in [
+            (
+                "fail_if_no_peer_cert",
+                "{fail_if_no_peer_cert, true}",
+                "true",
+            ),
+            ("early_data", "{early_data, <<\"s3cret\">>}", "s3cret"),
+        ] {
+            let client = format!("{none}, {options}");
+            let optfile = ground.certificates.optfile(name, &own, none, &client)?;
+            let node = format!("tls_{name}@localhost");
+            let _node = beam(&ground, &node, &optfile);
+            let report = examine(&ground, &[&node, "tls_peer@localhost"], COOKIE);
+            let text = report.findings[0].to_string();
+            assert!(
+                text.contains(&format!("the client option {name}")),
+                "{text}"
+            );
+            assert!(text.contains("to do: correct the client options"), "{text}");
+            assert!(!text.contains(value), "{text}");
+        }
+        Ok(())
+    };
+    Otp::chosen()
+        .and_then(test)
+        .unwrap_or_else(|missing| missing.skip());
+}
+
 /// Starts `app` with a good certificate, and three nodes with faults. `late` and `web` can dial `app`, and it cannot dial them.
 fn faulty(otp: &Otp) -> Result<(), Missing> {
     let ground = TlsHost::new(otp)?;

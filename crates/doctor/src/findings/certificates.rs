@@ -126,8 +126,15 @@ fn of_probe(survey: &Survey, probe: &Probe) -> Option<Finding> {
     if let Some(file) = theirs.and_then(|theirs| theirs.cacertfile.as_ref()) {
         finding = finding.evidence("cacertfile", format!("{file} on {by}"));
     }
-    if let ProbeOutcome::Tls { description, .. } = &probe.outcome {
+    if let ProbeOutcome::Tls { alert, description } = &probe.outcome {
         finding = finding.evidence("OTP", description);
+        // OTP logs nothing about such an option, so the default remedy would not help.
+        if alert == "options" {
+            finding = finding.advise(restarts(
+                "correct the client options in its -ssl_dist_optfile or -ssl_dist_opt, for its \
+                 next start",
+            ));
+        }
     }
     finding = with_remedy(finding, &error, from.map(|from| from.release));
     finding = finding.evidence(REFUSED_BY, by);

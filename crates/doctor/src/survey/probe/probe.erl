@@ -56,11 +56,18 @@ Options = fun() ->
     lists:ukeysort(1, [Option || Option = {Key, _} <- All, Key =/= ktls])
 end,
 
+% Of the options that OTP refuses, this returns only the names, because a value may be a password.
+Refused = fun(Faulty) ->
+    Keys = [if is_tuple(Option) -> element(1, Option); true -> Option end || Option <- Faulty],
+    Names = [atom_to_list(Key) || Key <- Keys, is_atom(Key)],
+    {tls, options, lists:append(lists:join(" together with ", Names))}
+end,
 Alert = fun
     ({tls_alert, {Kind, Text}}) -> {tls, Kind, lists:flatten(Text)};
-    % The value may be a password.
-    ({options, Reason}) when is_tuple(Reason), is_atom(element(1, Reason)) ->
-        {tls, options, atom_to_list(element(1, Reason))};
+    ({options, {_Version, {versions, _}}}) -> Refused([versions]);
+    ({options, Reason}) when is_tuple(Reason), is_atom(element(1, Reason)) -> Refused([Reason]);
+    ({options, incompatible, List}) when is_list(List) -> Refused(List);
+    ({option, server_only, Option}) -> Refused([Option]);
     (_) -> unknown
 end,
 % With TLS 1.3 a refusal comes only after the handshake. Otherwise the peer closes the
