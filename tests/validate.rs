@@ -91,6 +91,11 @@ fn a_cluster_that_is_complete_then_sick_then_short_of_a_node() {
             valid\n";
         assert_eq!((output.status.code(), &*shown), (Some(0), expected));
 
+        // Several names can stand for a number, but one cannot, even if it is given twice.
+        let by_names = with_seed(&["ex_esdb2@n2"]);
+        assert_eq!(ground.checks(&by_names).0, 0);
+        assert_eq!(ground.validate(&with_seed(&seed)).status.code(), Some(2));
+
         let (status, checks) = ground.checks(&with_seed(&["--expect", "4"]));
         assert_eq!((status, &*checks[0].0), (1, FAILED));
         assert!(checks[0].1.starts_with("4 expected, 3 found"), "{checks:?}");
@@ -143,6 +148,7 @@ fn a_cluster_that_is_complete_then_sick_then_short_of_a_node() {
         let found = "3 expected, 2 found: ex_esdb0@n0 ex_esdb1@n1";
         assert!(checks[0].1.starts_with(found), "{checks:?}");
         assert_eq!(checks[1].0, PASSED);
+        assert_eq!(ground.checks(&by_names).0, 1);
     });
 }
 

@@ -1,5 +1,6 @@
 //! `beamlink validate`: whether a cluster is as it should be, for scripts and CI.
 
+use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
@@ -50,9 +51,8 @@ pub(crate) struct ValidateArgs {
     /// A node to begin with: name@host, name@host=port (without EPMD), or the name of a node on this host
     #[arg(value_name = "NODE")]
     nodes: Vec<String>,
-    /// How many members there must be
+    /// How many members there must be. Required unless you give --replicas, or name several nodes
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
-    #[arg(required_unless_present = "replicas")]
     expect: Option<u32>,
     /// Also check that each store has N members, and that all of them run it. After the restart of
     /// an ExESDB node, wait for this before you stop the next one
@@ -81,6 +81,12 @@ pub(crate) fn run(args: &ValidateArgs) -> Exit {
         Ok(settings) => settings,
         Err(error) => return refused(error, &args.flags),
     };
+    // Without a number or several names, one node that has lost all others would be valid.
+    let named = BTreeSet::from_iter(settings.doctor.nodes.iter().map(|(node, _)| node));
+    if args.expect.is_none() && args.replicas.is_none() && named.len() < 2 {
+        let message = "give --expect N or --replicas N, or name all nodes that must run";
+        return tell(Err(Failure::usage(message)), settings.json);
+    }
     let health = match endpoint(args.health.as_deref().unwrap_or(HEALTH)) {
         Some((port, path)) => Health {
             port,
