@@ -7,8 +7,8 @@ use crate::term::{Atom, Term, from_term};
 
 /// The warning that follows each advice to restart a node which has loaded ExESDB.
 #[doc(hidden)]
-pub const EXESDB_RESTART: &str = "An ExESDB node deletes its replica when it stops, so export \
-    the store first, and follow section 6 of docs/EXESDB.md for a restart";
+pub const EXESDB_RESTART: &str = "An ExESDB node deletes its replica when it stops, so first \
+    take the precautions in section 6 of docs/EXESDB.md";
 
 /// The error returned by a [`Probe`](super::Probe) or a [`Trace`](super::Trace).
 #[derive(Debug, thiserror::Error)]

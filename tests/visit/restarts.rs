@@ -3,7 +3,7 @@
 use interop::Otp;
 
 use crate::harness::on_ground;
-use crate::visit::ground::{PEER, Target};
+use crate::visit::ground::{LIMIT, PEER, Target};
 
 /// `inspect` once advised a restart without a warning, and that restart erased the store.
 #[test]
@@ -36,5 +36,23 @@ fn inspect_warns_of_a_restart_only_where_exesdb_is_loaded() {
                 }
             }
         }
+    });
+}
+
+/// The kill can halt the node, and an ExESDB node then deletes its replica.
+#[test]
+#[ignore = "system"]
+fn the_kill_that_ends_a_deadlock_names_the_replica() {
+    let target = |otp| Target::with(&otp, PEER, |options| options);
+    on_ground(Otp::chosen().and_then(target), |mut ground| {
+        let load = ":application.load({:application, :ex_esdb, [vsn: ~c(0)]})";
+        assert_eq!(ground.beam.value(load), ":ok");
+        ground.beam.value("Fixture.Deadlock.plant(:child)");
+        let healthy = "Fixture.Deadlock.healthy()";
+        ground.beam.wait_until(healthy, "100", LIMIT);
+        let said = ground.command(&["inspect", PEER, "--interval", "1s"], "");
+        let text = Vec::from_iter(said.stdout.split_whitespace()).join(" ");
+        assert!(text.contains("ends the deadlock"), "{text}");
+        assert!(text.contains("deletes its replica"), "{text}");
     });
 }

@@ -33,8 +33,12 @@ impl Here<'_> {
             None => "Killing any of these processes could stop a supervision tree".to_owned(),
         };
         let remedy = format!("replace one of these calls with a cast. {recovery}");
+        let remedy = match to_kill {
+            Some(_) => restart(remedy),
+            None => live(remedy),
+        };
         let chain: Vec<_> = cycle.iter().chain(cycle.first()).collect();
-        Some(("Deadlock", self.chain(&chain), live(remedy)))
+        Some(("Deadlock", self.chain(&chain), remedy))
     }
 
     pub(super) fn mailbox(&self, problem: &Problem) -> Option<Parts> {
