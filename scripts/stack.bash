@@ -250,7 +250,8 @@ export_stores() {
         cmp --silent "$file".{part,again} || {
             rm -f "$file".{part,again,log}
             fail 1 "Nothing was stopped, because $store changed on $container during the export.
-Stop the applications that write to it, and run this script again."
+Stop all writes, but no node or application that contains ExESDB (docs/EXESDB.md, section 6).
+Then run this script again."
         }
         rm "$file".{again,log}
         sync "$file.part" && mv "$file.part" "$file" || return

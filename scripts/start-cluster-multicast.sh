@@ -2,10 +2,11 @@
 # Starts the stack of interop/ex-esdb: five ExESDB nodes one after the other, the gateway, and beamlink. What is up and has not
 # changed stays as it is, so run it again at any time; what has changed is replaced node by node.
 #
-# An ExESDB node deletes its replica when it stops. So the script exports the store before it stops
-# a node, and waits for each node to become a member again. At the end it imports that export, and
-# those of stop-cluster.sh. A changed node that is down, or outside the store, is replaced first,
-# after its replica has been exported and its volume copied.
+# An ExESDB node deletes its replica when it stops, and loses the appends that it takes while it
+# boots. So all writers must be off while nodes are replaced, added or removed (docs/EXESDB.md,
+# section 6). The script exports the store first, and waits for the members after each node. At the
+# end it imports that export, and those of stop-cluster.sh. A changed node that is down, or outside
+# the store, is replaced first, after its replica has been exported and its volume copied.
 #
 #   --nodes N              the number of ExESDB nodes (default: as many as there are, at least
 #                          five); further ones leave the store and are removed
@@ -233,9 +234,12 @@ Correct what it reports above, and run this script again without --no-images."
 elif ! compgen -G "$exports/pending/*.export" >/dev/null; then
     say "  no export to restore in $exports/pending"
 fi
+is_export_due() { ((there > 0 && there != nodes)) || [ -n "$(changed_nodes)" ]; }
+if is_export_due; then
+    say "  All writers must be off until this script ends, because a node that boots loses appends."
+    say "  Stop no node or application that contains ExESDB for that (docs/EXESDB.md, section 6)."
+fi
 start_down_nodes
-# A single node may join the empty store of a new one, and give up its own.
-is_export_due() { ((there > nodes || (there == 1 && nodes > 1))) || [ -n "$(changed_nodes)" ]; }
 if is_export_due && ! wait_for_members "$health_limit"; then
     replace_outside_nodes
     need_members

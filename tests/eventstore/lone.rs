@@ -11,12 +11,12 @@ use crate::eventstore::sides::IS_SETTLED;
 use crate::harness::{COOKIE, ENCRYPTED, EPMD_PORT, Network, SECRET, on_ground, ready};
 use crate::http::client::{PORT, wait_cluster};
 
-const GUEST: usize = 2;
+pub(super) const GUEST: usize = 2;
 
 /// The node on `node0` runs alone and has an event. None runs on `node1` yet.
-struct Lone {
-    store: EventStore,
-    network: Network,
+pub(super) struct Lone {
+    pub(super) store: EventStore,
+    pub(super) network: Network,
     directory: TempDir,
 }
 
@@ -48,7 +48,7 @@ impl Lone {
     }
 
     /// Runs a command line on `host`, where only an env file has the cookie.
-    fn run(&self, host: usize, line: &str) -> (bool, String) {
+    pub(super) fn run(&self, host: usize, line: &str) -> (bool, String) {
         let script = format!("beamlink() {{ \"$0\" \"$@\"; }}; {line}");
         let mut shell = self.network.hosts[host].command("sh");
         shell.args(["-c", &script, env!("CARGO_BIN_EXE_beamlink")]);
@@ -57,7 +57,7 @@ impl Lone {
         (output.status.success(), said)
     }
 
-    fn doctor(&self, host: usize, words: &str) -> String {
+    pub(super) fn doctor(&self, host: usize, words: &str) -> String {
         let line = format!("beamlink doctor --env-file 'my. env' --listen 0.1 {words}");
         self.run(host, &line).1
     }
@@ -78,7 +78,7 @@ impl Lone {
 const BEFORE: &[&str] = &["beamlink events export"];
 const AFTER: &[&str] = &["beamlink validate", "beamlink events import"];
 
-fn append(node: &mut BeamNode, stream: &str) {
+pub(super) fn append(node: &mut BeamNode, stream: &str) {
     node.wait_until(IS_SETTLED, "true", LIMIT);
     let append = format!("elem(Fixture.EventStore.append({stream:?}, \"saved\"), 0)");
     assert_eq!(node.value(&append), ":ok");
@@ -134,6 +134,8 @@ fn the_settings_alone_make_each_form_of_the_report_warn() {
                     assert_eq!(output.status.code(), Some(status), "{output:?}");
                     let report = String::from_utf8(output.stdout).unwrap();
                     assert_eq!(report.matches(WARNING).count(), count, "{report}");
+                    let is_unknown = count == 0 && !nodes.is_empty();
+                    assert_eq!(report.contains("if it runs ExESDB"), is_unknown, "{report}");
                 }
             }
         }
@@ -145,7 +147,7 @@ fn the_settings_alone_make_each_form_of_the_report_warn() {
     });
 }
 
-fn on_real_exesdb(test: impl FnOnce(Lone)) {
+pub(super) fn on_real_exesdb(test: impl FnOnce(Lone)) {
     match EventStore::is_chosen() {
         true => on_ground(Lone::start(), test),
         false => EventStore::missing().skip_even_in_ci(),
@@ -153,7 +155,7 @@ fn on_real_exesdb(test: impl FnOnce(Lone)) {
 }
 
 /// Waits until both nodes have the event of each of `streams`.
-fn wait_until_saved(nodes: [&mut BeamNode; 2], streams: &[&str]) {
+pub(super) fn wait_until_saved(nodes: [&mut BeamNode; 2], streams: &[&str]) {
     let events = Vec::from_iter(
         streams
             .iter()

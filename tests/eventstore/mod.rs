@@ -20,6 +20,7 @@ mod pipes;
 mod random_faults;
 mod remedies;
 mod rescue;
+mod restarts;
 mod search;
 pub(crate) mod sides;
 mod stalls;

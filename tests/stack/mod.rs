@@ -237,9 +237,11 @@ fn an_operator_starts_validates_scales_breaks_and_mends_a_cluster() {
     assert_eq!(stack.containers(), before);
     assert_eq!(stack.exports("restored"), 0);
 
-    stack
+    let said = stack
         .script(START, &["--nodes", "7", "--no-images"])
         .succeeds();
+    assert!(said.contains("All writers must be off"), "{said}");
+    assert_eq!(stack.exports("restored"), 1);
     let nine = names(7);
     stack.script(VALIDATE, &[]).succeeds();
     assert_eq!(stack.listed("ex-esdb6", &nine[6]), others(&nine, &nine[6]));

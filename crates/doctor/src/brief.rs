@@ -52,7 +52,6 @@ pub fn brief(all: &[Finding], matrix: &Matrix) -> Vec<Finding> {
         general.revise(|remedy| {
             let text = without_node(&remedy.steps.to_string(), finding);
             remedy.steps = Steps::new(remedy.steps.effect(), text);
-            remedy.restart.map_words(|text| without_node(text, finding));
         });
         general
             .evidence

@@ -248,7 +248,7 @@ codes! {
     EpmdDown = "epmd-down", Nodes, Fault {
         title: "No EPMD runs on a host",
         means: "other nodes cannot look up the node's port, so new connections fail",
-        remedy: connects(
+        remedy: restarts(
             "start the node if it is down, which also starts EPMD. If it runs, look for \
              ERL_EPMD_PORT and ERL_EPMD_ADDRESS there, or start EPMD: epmd -daemon"
         ),
@@ -259,7 +259,7 @@ codes! {
     EpmdSilent = "epmd-silent", Nodes, Fault {
         title: "EPMD's port does not answer",
         means: "the host is down or cut off, a firewall drops TCP 4369, or EPMD hangs",
-        remedy: restarts(
+        remedy: connects(
             "check that the host is up. If it is, allow TCP 4369 between the nodes, or publish it \
              from the container"
         ),
@@ -496,7 +496,7 @@ codes! {
         title: "An address in DNS has no node",
         means: "the record is outdated, the node has not started, or its EPMD is unreachable. The \
             others dial it every 5 s",
-        remedy: connects(
+        remedy: restarts(
             "remove the record if no node is meant to run there. If one is, check that it runs, \
              has RELEASE_DISTRIBUTION=name and open ports, and for IPv6 -proto_dist inet6_tcp; \
              `beamlink doctor` on that host tells which"

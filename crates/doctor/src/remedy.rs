@@ -12,8 +12,6 @@ use std::ops::Add;
 pub(crate) enum Effect {
     /// The user only waits or looks.
     Nothing,
-    /// Like `Nothing`, but the step is followed by the warning about restarts.
-    NothingYet,
     /// The step may start a node or connect it. A node that is alone in its store then deletes its
     /// replica.
     Connects,
@@ -34,6 +32,8 @@ pub(crate) enum Role {
     ByHand,
     /// A warning against any restart.
     NoRestart,
+    /// The words that point to the procedure for restarts.
+    Reference,
     /// The advice to repair a store that is not ExESDB's with the tools of its application.
     OtherTools,
 }
@@ -145,14 +145,6 @@ impl Steps {
         joined.unwrap_or_default()
     }
 
-    /// Replaces each text and each command by what `change` returns for it.
-    pub(crate) fn map_words(&mut self, change: impl Fn(&str) -> String) {
-        for part in self.0.iter_mut().flat_map(|step| &mut step.parts) {
-            let (Part::Text(words) | Part::Command(words)) = part;
-            *words = change(words);
-        }
-    }
-
     fn add_flags(&mut self, flags: &str) {
         for part in self.0.iter_mut().flat_map(|step| &mut step.parts) {
             if let Part::Command(command) = part {
@@ -249,6 +241,15 @@ impl fmt::Display for CommandLine {
 /// The text between the advice to save the events first and a finding's own remedy.
 const OTHER_ADVICE: &str = ". The other advice: ";
 
+/// What to do about ExESDB's replicas before a restart. All findings of a report have the same.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Restart {
+    /// The sentence that says what a restart costs.
+    pub(crate) warning: Steps,
+    /// The numbered steps, if the state of the stores allows a restart.
+    pub(crate) procedure: Vec<Steps>,
+}
+
 /// All that a finding tells the user to do.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Remedy {
@@ -259,8 +260,8 @@ pub(crate) struct Remedy {
     pub(crate) condition: Steps,
     /// The finding's own advice.
     pub(crate) steps: Steps,
-    /// What to do about ExESDB's replicas, if the remedy needs a restart.
-    pub(crate) restart: Steps,
+    /// Empty unless the remedy needs the restart of a node beside ExESDB.
+    pub(crate) restart: Restart,
     /// The commands that the finding shows as evidence.
     pub(crate) commands: Vec<(Purpose, CommandLine)>,
 }
@@ -279,11 +280,11 @@ impl Remedy {
     }
 
     pub(crate) fn needs_restart(&self) -> bool {
-        matches!(self.steps.effect(), Effect::Restarts | Effect::NothingYet)
+        self.effect() == Effect::Restarts
     }
 
     pub(crate) fn forbids_restart(&self) -> bool {
-        self.steps.has(Role::NoRestart) || self.restart.has(Role::NoRestart)
+        self.steps.has(Role::NoRestart) || self.restart.warning.has(Role::NoRestart)
     }
 
     pub(crate) fn has_command(&self, purpose: Purpose) -> bool {
@@ -291,8 +292,11 @@ impl Remedy {
     }
 
     pub(crate) fn add_flags(&mut self, flags: &str) {
-        let others = [&mut self.condition, &mut self.steps, &mut self.restart];
-        for steps in self.precaution.iter_mut().chain(others) {
+        let lists = self
+            .precaution
+            .iter_mut()
+            .chain(&mut self.restart.procedure);
+        for steps in lists.chain([&mut self.condition, &mut self.steps]) {
             steps.add_flags(flags);
         }
         for call in self
@@ -315,10 +319,11 @@ impl fmt::Display for Remedy {
             write!(f, "{}. If not: ", self.condition)?;
         }
         write!(f, "{}", self.steps)?;
-        if !self.restart.is_empty() {
-            write!(f, ". {}", self.restart)?;
+        if !self.restart.warning.is_empty() {
+            write!(f, ". {}", self.restart.warning)?;
         }
-        Ok(())
+        let mut procedure = (1..).zip(&self.restart.procedure);
+        procedure.try_for_each(|(number, step)| write!(f, ". Step {number}: {step}"))
     }
 }
 

@@ -6,10 +6,12 @@ use std::time::{Duration, Instant};
 
 use super::code::{Code, Section};
 use super::finding::{Finding, Subject, ranked};
-use super::findings::{Context, add_precautions, of_sections, with_those_of_sources};
+use super::findings::{
+    Context, Warning, add_precautions, are_silent, of_sections, with_those_of_sources,
+};
 use super::heartbeats::{Candidates, HeardNode, Key, LeftOut, Reason, Table, Unreadable};
 use super::host;
-use super::remedy::Steps;
+use super::remedy::{Role, Steps, passive};
 use super::sources::{SourceAnswers, Sources};
 use super::survey::{Examined, Matrix, ReckonAnswers, Scope, Services, Visits, untied};
 use crate::gossip::Gossip;
@@ -87,6 +89,25 @@ impl Report {
             finding.revise(|remedy| precaution = take(&mut remedy.precaution));
         }
         Vec::from_iter(precaution.iter().map(Steps::to_string))
+    }
+
+    /// Removes the procedure for restarts from all remedies, and returns its steps in their order.
+    /// The remedies then refer to it by the words `place`.
+    #[doc(hidden)]
+    pub fn take_procedure(&mut self, place: &str) -> Vec<String> {
+        let mut procedure = Vec::new();
+        for finding in &mut self.findings {
+            finding.revise(|remedy| {
+                if !remedy.restart.procedure.is_empty() {
+                    procedure = take(&mut remedy.restart.procedure);
+                }
+                remedy
+                    .restart
+                    .warning
+                    .fill(Role::Reference, &passive(place));
+            });
+        }
+        Vec::from_iter(procedure.iter().map(Steps::to_string))
     }
 
     /// Tries other cookies on the nodes that rejected the cookie `own`, and records in the findings
@@ -203,7 +224,9 @@ impl Doctor {
         // without an entry in `services`.
         let mut members = report.nodes.clone();
         members.retain(|node| report.services.contains_key(&node.node));
+        let named = Vec::from_iter(doctor.nodes.into_iter().map(|(node, _)| node));
         let context = Context {
+            named_are_silent: are_silent(&named, &report.nodes),
             expects_exesdb: sources.expects_exesdb,
             could_not_look: self.could_not_look(&report),
         };
@@ -211,7 +234,8 @@ impl Doctor {
         if report.findings.is_empty()
             && let Some(warning) = context.warning(&[], &members)
         {
-            (report.warning, report.precaution) = (Some(warning.text()), warning.sentences());
+            report.warning = Some(Warning::of_empty_report());
+            report.precaution = warning.sentences();
         }
         report
     }

@@ -144,9 +144,9 @@ fn show(mut report: Report, settings: &Examine, args: &DoctorArgs) -> (Exit, io:
     for finding in &mut report.findings {
         finding.add_flags(&settings.command_flags);
     }
-    let precaution = match settings.json {
-        true => Vec::new(),
-        false => report.take_precaution(),
+    let shared = match settings.json {
+        true => text::SharedAdvice::default(),
+        false => text::SharedAdvice::take(&mut report),
     };
     if !args.verbose && !settings.json {
         report.findings = brief(&report.findings, &report.matrix);
@@ -172,7 +172,7 @@ fn show(mut report: Report, settings: &Examine, args: &DoctorArgs) -> (Exit, io:
             Conclusion::Incomplete => &[Section::Whole, Section::ExEsdb],
             _ => &[Section::Whole],
         };
-        let mut text = text::report(report, &precaution, conclusion, settings, shown, terminal);
+        let mut text = text::report(report, &shared, conclusion, settings, shown, terminal);
         if !left_out.is_empty() {
             text += &format!("not examined through --via: {}\n", left_out.join(", "));
         }

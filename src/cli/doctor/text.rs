@@ -29,12 +29,30 @@ const ALARMS: [&str; 5] = [
     "DOES NOT RECEIVE ITS OWN DATAGRAMS",
 ];
 
+/// The advice that several remedies have in common. The text shows it only once.
+#[derive(Default)]
+pub(super) struct SharedAdvice {
+    /// The sentences on what to do before any remedy, which are printed above the findings.
+    precaution: Vec<String>,
+    /// The steps for restarting ExESDB nodes, which are printed below the findings.
+    procedure: Vec<String>,
+}
+
+impl SharedAdvice {
+    /// Removes that advice from the remedies of `report`.
+    pub(super) fn take(report: &mut Report) -> SharedAdvice {
+        SharedAdvice {
+            precaution: report.take_precaution(),
+            procedure: report.take_procedure("the steps under RESTART below"),
+        }
+    }
+}
+
 /// Returns the report formatted for `terminal`, or as plain text if that is `None`. Only the
-/// sections in `shown` get their tables. `precaution` is advice to follow before any remedy, such
-/// as to save the replicas of a store, and is printed above the findings.
+/// sections in `shown` get their tables.
 pub(super) fn report(
     report: &Report,
-    precaution: &[String],
+    shared: &SharedAdvice,
     conclusion: Conclusion,
     settings: &Examine,
     shown: &[Section],
@@ -58,8 +76,8 @@ pub(super) fn report(
     section(Section::Nodes, nodes(report));
     section(Section::Whole, matrix(report));
     section(Section::ExEsdb, stores(report));
-    if !precaution.is_empty() {
-        let lines = Vec::from_iter(precaution.iter().map(|line| foreign::line(line)));
+    if !shared.precaution.is_empty() {
+        let lines = Vec::from_iter(shared.precaution.iter().map(|line| foreign::line(line)));
         let first = terminal.map_or("FIRST".to_owned(), |_| terminal::fault("FIRST").to_string());
         let _ = writeln!(text, "{first} {}.\n", lines.join(".\n  "));
     }
@@ -68,6 +86,16 @@ pub(super) fn report(
             None => writeln!(text, "{finding}\n"),
             Some(terminal) => writeln!(text, "{}", finding_on(terminal, finding)),
         };
+    }
+    if !shared.procedure.is_empty() {
+        let word = terminal.map_or("RESTART".to_owned(), |_| {
+            terminal::hint("RESTART").to_string()
+        });
+        let _ = writeln!(text, "{word} ExESDB nodes only by these steps:");
+        for (number, step) in (1..).zip(&shared.procedure) {
+            let _ = writeln!(text, "  {number}. {}.", foreign::line(step));
+        }
+        text.push('\n');
     }
     if conclusion != Conclusion::Faults
         && let Some(command) = inspect_command(report, settings)

@@ -3,7 +3,7 @@
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
-use crate::remedy::{Effect, Steps, connects, restarts};
+use crate::remedy::{connects, passive, restarts};
 use crate::survey::{Belonging, CookieSource, Difference, Examined, Survey, judge};
 
 pub(super) fn findings(all: &[Examined]) -> Vec<Finding> {
@@ -35,7 +35,7 @@ pub(super) fn blame_own(found: Vec<Finding>) -> Vec<Finding> {
     let here = Subject::Host("here".to_owned());
     let finding = Finding::new(Code::CookieMismatch, here, seen)
         .means("this command has the wrong cookie, or each node has a different one")
-        .advise(restarts(
+        .advise(connects(
             "give this command their cookie (--cookie-file, RELEASE_COOKIE). A release without \
              RELEASE_COOKIE uses the one in its releases/COOKIE. If they were started with ours, \
              their application changes it: look for Node.set_cookie",
@@ -129,21 +129,20 @@ pub(super) fn refused_visit(node: &NodeName, place: &str, survey: &Survey) -> Fi
         let finding = finding
             .means("it was not examined. The others use another cookie for it, and are connected");
         if may_hold_data(node, survey) {
-            return finding.advise(restarts(
+            return finding.advise(connects(
                 "run the doctor with its cookie, too: it may run another side of the store or of \
                  Mnesia. To use one cookie, call Node.set_cookie/1 on it, and Node.set_cookie/2 \
                  on both nodes of each pair with it",
             ));
         }
         if survey.refusing().iter().any(|other| *other != node) {
-            return finding.advise(restarts(
+            return finding.advise(connects(
                 "run the doctor with its cookie, too: it may not be connected to the other nodes \
                  that refuse ours",
             ));
         }
         return finding
-            .advise(Steps::new(
-                Effect::NothingYet,
+            .advise(passive(
                 "nothing, if Node.set_cookie/2 was called on purpose. To examine it, run the \
                  doctor with its cookie",
             ))

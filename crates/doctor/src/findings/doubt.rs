@@ -12,7 +12,7 @@ use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
 use crate::heartbeats::Reason;
-use crate::remedy::connects;
+use crate::remedy::restarts;
 use crate::severity::Severity;
 use crate::survey::{Belonging, Difference, Matrix, Survey, Tie, judge};
 
@@ -100,7 +100,7 @@ pub(super) fn add_separation(survey: &Survey, found: &mut [Finding]) {
             Code::CookieMismatch => "different gossip secrets or DNS names",
             _ => "different cookies",
         };
-        let condition = connects(format!(
+        let condition = restarts(format!(
             "if this is another cluster or application, such as staging, keep the two apart with \
              {separation}"
         ));
@@ -113,7 +113,11 @@ pub(super) fn add_separation(survey: &Survey, found: &mut [Finding]) {
 pub(crate) fn share_condition(effect: &Finding, cause: &mut Finding) {
     let condition = &effect.plan().condition;
     if !condition.is_empty() && cause.plan().condition.is_empty() {
-        cause.revise(|remedy| remedy.condition = condition.clone());
+        cause.revise(|remedy| {
+            remedy.condition = condition.clone();
+            // Keeping the clusters apart needs a restart, even if the cause's own remedy does not.
+            remedy.restart = effect.plan().restart.clone();
+        });
         let doubts = effect.evidence.iter().filter(|(name, _)| name == "doubt");
         cause.evidence.extend(doubts.cloned());
     }

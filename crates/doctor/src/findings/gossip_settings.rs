@@ -6,7 +6,7 @@ use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
 use crate::heartbeats::{Key, Reason, Table};
-use crate::remedy::{Role, Steps, restarts};
+use crate::remedy::{Role, Steps, connects, restarts};
 use crate::survey::{Environment, Examined, Facts, Origin, Strategy, Survey, untied};
 
 /// The ways to give this command a gossip secret. The text names the variables for both kinds of
@@ -83,15 +83,15 @@ fn other_secrets(survey: &Survey) -> Vec<Finding> {
             finding
                 .hint()
                 .means("a node there has a different gossip secret, or belongs to another cluster")
-                .advise(restarts("run `beamlink doctor` to find out which"))
+                .advise(connects("run `beamlink doctor` to find out which"))
         } else if survey.is_secret_unknown() {
             finding
                 .means("no node has told its gossip secret, so ours may be the wrong one")
-                .advise(restarts(format!(
+                .advise(connects(format!(
                     "give this command the secret of the cluster ({SECRET_SETTINGS})"
                 )))
         } else if survey.answering_members().next().is_none() {
-            finding.advise(restarts(format!(
+            finding.advise(connects(format!(
                 "if that is the cluster that you mean, give this command its secret \
                  ({SECRET_SETTINGS}). Otherwise name a node of yours",
             )))

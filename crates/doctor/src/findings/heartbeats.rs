@@ -2,7 +2,7 @@
 
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
-use crate::remedy::restarts;
+use crate::remedy::{connects, restarts};
 use crate::survey::{NodeTraffic, Traffic};
 
 impl NodeTraffic {
@@ -62,7 +62,7 @@ fn of_node(node: &NodeTraffic, remedy: &str) -> Option<Finding> {
         _ if node.traffic.sent < 2 && (!node.receives_no_others() || node.others_arrived < 2) => {
             finding
                 .means("one lost datagram can explain that")
-                .advise(restarts("listen for longer: --listen 20"))
+                .advise(connects("listen for longer: --listen 20"))
                 .hint()
         }
         _ => finding.advise(restarts(remedy)),

@@ -154,7 +154,7 @@ pub(super) fn unresolved_by(from: &NodeName, to: &NodeName, uses_ipv6: Option<bo
                 if_new_form(to, true)
             )));
     }
-    finding.advise(connects(format!(
+    finding.advise(restarts(format!(
         "add {host} to DNS, or to /etc/hosts on the host of {from}. If it is already there, \
          correct the file that ERL_INETRC names for {from}"
     )))

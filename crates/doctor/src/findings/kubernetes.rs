@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
 use crate::is_of_guest;
-use crate::remedy::restarts;
+use crate::remedy::{connects, restarts};
 use crate::survey::KubernetesAnswers;
 use beamlink_node::discovery::kubernetes_api::{ApiError, Endpoint, Object, Resource, State};
 use beamlink_node::discovery::{KubernetesMode, is_tool};
@@ -124,7 +124,7 @@ fn no_match(answers: &KubernetesAnswers) -> Finding {
 fn no_pods(service: &str) -> Finding {
     let seen = "the service that the selector matches has no pods";
     Finding::new(Code::KubernetesNoMatch, Subject::Host(service.to_owned()), seen)
-        .advise(restarts("start the application, or correct the selector in the service: it must match the labels of the pods"))
+        .advise(connects("start the application, or correct the selector in the service: it must match the labels of the pods"))
 }
 
 /// The endpoints of each service, which has several slices if there are many pods.
@@ -196,7 +196,7 @@ fn other_name(
         Err(error) => {
             let remedy =
                 "check the pod's log, and allow that port between the pods (network policies)";
-            return Some(finding(error.clone()).advise(restarts(remedy)));
+            return Some(finding(error.clone()).advise(connects(remedy)));
         }
     };
     let members = names.iter().filter(|name| !is_tool(name));
@@ -214,7 +214,7 @@ fn other_name(
             names.join(", ")
         );
         let remedy = "remove the label that the service selects from the guest's pod";
-        return Some(finding(seen).advise(restarts(remedy)));
+        return Some(finding(seen).advise(connects(remedy)));
     }
     let expected = match &answers.basename {
         Some(basename) => format!("no node {basename}@{host} runs there"),

@@ -64,7 +64,7 @@ pub(super) use host_names::on_loopback;
 pub(super) use kubernetes::findings as of_kubernetes;
 pub(super) use mnesia::findings as of_mnesia;
 pub(super) use names::differs_from_releases;
-pub(super) use precautions::{Context, add_precautions};
+pub(super) use precautions::{Context, Warning, add_precautions, are_silent};
 pub(super) use reckon::findings as of_reckon;
 pub(super) use secrets::{open_files, weak_secrets};
 pub(super) use stores::findings as of_stores;
@@ -79,6 +79,7 @@ pub fn findings(survey: &Survey) -> Vec<Finding> {
     let context = Context {
         expects_exesdb: survey.expects_exesdb || refused.any(precautions::is_exesdb_name),
         could_not_look: false,
+        named_are_silent: are_silent(&survey.named, &survey.nodes),
     };
     add_precautions(&mut found, &survey.nodes, &survey.services, context);
     found

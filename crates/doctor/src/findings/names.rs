@@ -6,7 +6,7 @@ use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
 use crate::heartbeats::{HeardNode, Table};
-use crate::remedy::restarts;
+use crate::remedy::{connects, restarts};
 use crate::severity::Severity;
 use crate::survey::{Examined, Survey};
 
@@ -104,7 +104,7 @@ fn form_of_guest(guest: &Examined, members: &[Examined]) -> Option<Finding> {
     let seen = format!("this guest has a {own} name, but the members have {theirs} ones");
     let finding = other_form(&guest.node, seen)
         .means("it can connect to the members, but they cannot dial it")
-        .advise(restarts(format!("give it a {theirs} name (--name)")));
+        .advise(connects(format!("give it a {theirs} name (--name)")));
     let is_listed = members.iter().any(|node| node.lists(&guest.node));
     Some(if is_listed { finding.hint() } else { finding })
 }

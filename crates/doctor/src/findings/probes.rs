@@ -10,7 +10,7 @@ use super::{host_names, reach};
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
-use crate::remedy::{Effect, Steps};
+use crate::remedy::passive;
 use crate::survey::{Examined, Facts, Matrix, Probe, ProbeOutcome, Survey, Wants};
 
 /// Returns one finding for each kind of failure. `known` are the other findings.
@@ -76,10 +76,6 @@ fn is_of_wrong_name(probe: &Probe, survey: &Survey) -> bool {
 fn of_own_name(probe: &Probe, all: &[Examined]) -> Option<Finding> {
     let node = all.iter().find(|node| node.node == probe.to)?;
     let finding = host_names::leads_elsewhere(node, &probe.outcome).or(of_probe(probe, all))?;
-    let effect = match finding.code.steps().effect() {
-        Effect::Restarts => Effect::NothingYet,
-        _ => Effect::Nothing,
-    };
     // Report a fault only if the node has no peer and no node refuses our cookie. Many kinds of NAT
     // let other hosts through but not the node itself, and a wrong cookie would explain better why
     // the node is alone.
@@ -88,10 +84,7 @@ fn of_own_name(probe: &Probe, all: &[Examined]) -> Option<Finding> {
             true => finding,
             false => finding
                 .means("nodes on its own host cannot dial it, but others may")
-                .advise(Steps::new(
-                    effect,
-                    "nothing, unless another node runs on its host",
-                ))
+                .advise(passive("nothing, unless another node runs on its host"))
                 .hint(),
         },
     )

@@ -15,7 +15,7 @@ use crate::dist::HandshakeError;
 use crate::epmd::{AskError, LookupError};
 use crate::finding::{Finding, Subject};
 use crate::node::ViaError;
-use crate::remedy::{Steps, connects, restarts};
+use crate::remedy::{connects, restarts};
 use crate::survey::{Examined, Obstacle, ProbeOutcome, Refused, Stage, Survey};
 use crate::tls::TlsError;
 
@@ -236,29 +236,28 @@ pub(super) fn from_other_node(
         Port::Epmd => format!("TCP {port} and the ports of the nodes"),
         Port::Node => format!("TCP {port}"),
     };
-    let mut remedy = format!("look for a firewall between the two hosts, and allow {ports}");
-    match code {
-        Code::EpmdDown => {
-            remedy = format!(
-                "give all nodes the same ERL_EPMD_PORT or -erl_epmd_port. If they have it, and \
-                 EPMD listens on loopback only, {LISTEN_EVERYWHERE}. {OR_FIREWALL}"
-            )
-        }
+    let firewall = connects(format!(
+        "look for a firewall between the two hosts, and allow {ports}"
+    ));
+    let remedy = match code {
+        Code::EpmdDown => restarts(format!(
+            "give all nodes the same ERL_EPMD_PORT or -erl_epmd_port. If they have it, and EPMD \
+             listens on loopback only, {LISTEN_EVERYWHERE}. {OR_FIREWALL}"
+        )),
         Code::PortClosed if has_same_flags => {
-            remedy = format!(
-                "make the node listen on all interfaces (inet_dist_use_interface). If it does, \
-                 {remedy}"
-            )
+            restarts(
+                "make the node listen on all interfaces (inet_dist_use_interface). If it does, ",
+            ) + firewall
         }
         Code::PortClosed => {
-            remedy = format!(
+            restarts(
                 "give all nodes the same -proto_dist and -erl_epmd_port, and make them listen on \
-                 all interfaces (inet_dist_use_interface). Otherwise {remedy}"
-            )
+                 all interfaces (inet_dist_use_interface). Otherwise ",
+            ) + firewall
         }
-        _ => {}
-    }
-    let finding = Finding::new(code, subject, seen).advise(restarts(remedy));
+        _ => firewall,
+    };
+    let finding = Finding::new(code, subject, seen).advise(remedy);
     finding.means("the node runs and this command reaches it, but the other node cannot dial it")
 }
 
@@ -324,22 +323,21 @@ fn of_lookup(name: &NodeName, error: &LookupError, home: &[IpAddr], uses_epmd: b
             // For another host, advise checking the node and its EPMD settings instead. Each node
             // starts an EPMD itself, so starting one by hand hardly ever helps.
             let remedy = match epmd.port() {
-                4369 => {
+                4369 => connects(
                     "run `beamlink doctor` on that host, which tells whether the node runs, and \
-                     whether ERL_EPMD_PORT or ERL_EPMD_ADDRESS hides its EPMD"
-                        .to_owned()
-                }
-                port => format!(
+                     whether ERL_EPMD_PORT or ERL_EPMD_ADDRESS hides its EPMD",
+                ),
+                port => restarts(format!(
                     "if a node runs on that host, give it the ERL_EPMD_PORT of the others, which \
                      is {port} here, and no ERL_EPMD_ADDRESS"
-                ),
+                )),
             };
             finding
                 .means(
                     "no EPMD runs at that port of the host, or it listens on loopback only. Other \
                      hosts cannot look up the ports of its nodes, so new connections fail",
                 )
-                .advise(connects(format!("{remedy}. {OR_FIREWALL}{without_epmd}")))
+                .advise(remedy + connects(format!(". {OR_FIREWALL}{without_epmd}")))
         }
         (Code::EpmdDown, AskError::Closed { .. } | AskError::Malformed { .. }) => {
             let remedy = finding.code.steps() + connects(format!(". {OR_FIREWALL}"));
@@ -489,8 +487,7 @@ fn of_refusal(refused: &Refused) -> Option<Finding> {
     let finding = match causes {
         Some(causes) => {
             let remedy = format!("run `beamlink doctor {node}` to find out which");
-            let remedy = Steps::new(code.steps().effect(), remedy);
-            finding.means(causes).advise(remedy)
+            finding.means(causes).advise(connects(remedy))
         }
         None => finding,
     };

@@ -314,12 +314,12 @@ fn broken(node: &Examined, wish: &Wish, is_apart: bool) -> Option<Finding> {
         Wants::Forbidden(why) => {
             let remedy = "bind a Role to the pod's service account that allows `list` for \
                           endpoints, or for pods if kubernetes_ip_lookup_mode is :pods";
-            (failed(why).advise(restarts(remedy)), is_needed)
+            (failed(why).advise(connects(remedy)), is_needed)
         }
         Wants::Unready(why) => {
             let remedy = "set publishNotReadyAddresses: true in a service that only the cluster \
                           uses, so that pods find each other before they are ready";
-            (failed(why).advise(restarts(remedy)), is_needed)
+            (failed(why).advise(connects(remedy)), is_needed)
         }
         Wants::Named(_) | Wants::Addresses(_) | Wants::Present(_) if !lists_others => {
             let seen = format!("its {wish} lists no other node");
@@ -496,7 +496,7 @@ fn alone(node: &Examined, survey: &Survey) -> Option<Finding> {
     let finding = new(format!("its {wish} dials {name}, and it has no peer"));
     let (own, name) = (quoted(node.node.as_str()), quoted(name.as_str()));
     let finding = finding.means("it cannot reach the nodes that it dials");
-    Some(finding.advise(restarts(format!("run `beamlink doctor {own} {name}`"))))
+    Some(finding.advise(connects(format!("run `beamlink doctor {own} {name}`"))))
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use crate::NodeName;
 use crate::code::Code;
 use crate::dist::HandshakeError;
 use crate::finding::{Finding, Subject};
-use crate::remedy::restarts;
+use crate::remedy::connects;
 use crate::survey::{Examined, Obstacle, Stage};
 use crate::tls::{CertificateFault, TlsError};
 
@@ -162,7 +162,7 @@ pub(super) fn mixed(all: &[Examined]) -> Vec<Finding> {
             "this command has different TLS settings and could not examine them: this is not a \
              problem with the nodes",
         )
-        .advise(restarts(remedy))
+        .advise(connects(remedy))
         .evidence("nodes", nodes.join(" "));
     found.push(finding.hint());
     found

@@ -164,6 +164,7 @@ mod tests {
         let context = crate::findings::Context {
             expects_exesdb: true,
             could_not_look: true,
+            named_are_silent: true,
         };
         crate::findings::add_precautions(&mut found, &[], &Default::default(), context);
         let guess = guesses(&own, &places).remove(0);

@@ -51,6 +51,20 @@ pub(crate) fn finding(
 /// Returns the sentences on stopping the writes. The first has the commands that fix the running
 /// nodes, unless all are known to have the fix, because a writer that leaves crashes the monitor.
 pub(super) fn stop_writes(all: &[Examined], services: &BTreeMap<NodeName, Services>) -> Vec<Steps> {
+    match fix_commands(all, services) {
+        None => vec![passive(STOP_WRITES)],
+        Some(commands) => vec![
+            passive("fix the running nodes with ") + commands,
+            passive(format!("Then {STOP_WRITES}")),
+        ],
+    }
+}
+
+/// Returns the commands that fix the running nodes, or `None` if all are known to have the fix.
+pub(super) fn fix_commands(
+    all: &[Examined],
+    services: &BTreeMap<NodeName, Services>,
+) -> Option<Steps> {
     let is_fixed = |node: &Examined| {
         let gateway = services.get(&node.node).map(|services| &services.gateway);
         matches!(gateway, Some(Ok(Some(gateway))) if !gateway.has_defect)
@@ -73,13 +87,7 @@ pub(super) fn stop_writes(all: &[Examined], services: &BTreeMap<NodeName, Servic
     let commands = targets
         .iter()
         .map(|target| passive("").command(fix_command(&target.node)));
-    match commands.reduce(|all, next| all.text(" and ") + next) {
-        None => vec![passive(STOP_WRITES)],
-        Some(commands) => vec![
-            passive("fix the running nodes with ") + commands,
-            passive(format!("Then {STOP_WRITES}")),
-        ],
-    }
+    commands.reduce(|all, next| all.text(" and ") + next)
 }
 
 #[cfg(test)]

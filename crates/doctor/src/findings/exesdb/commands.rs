@@ -5,7 +5,6 @@
 //! is the system of ra in which ExESDB keeps its stores.
 
 use std::collections::BTreeSet;
-use std::fmt::Display;
 
 use beamlink_wire::shell::quoted;
 
@@ -142,9 +141,51 @@ pub(super) fn wait_for_copy(store: &str, node: &NodeName) -> String {
     rpc_within(600, node, &code)
 }
 
-pub(super) fn wait(node: &NodeName, replicas: impl Display) -> String {
-    let node = quoted(node.as_str());
-    format!("beamlink validate {node} --replicas {replicas} --wait 120")
+/// What `beamlink validate` waits for.
+pub(super) enum Count {
+    /// Each store has this number of members.
+    Replicas(usize),
+    /// The user fills in the number of members.
+    Unknown,
+    /// The named nodes run, and their stores work. This needs at least two names.
+    Any,
+}
+
+pub(super) fn wait<'a>(nodes: impl IntoIterator<Item = &'a NodeName>, count: Count) -> String {
+    let nodes = BTreeSet::from_iter(nodes.into_iter().map(|node| quoted(node.as_str())));
+    let nodes = Vec::from_iter(nodes).join(" ");
+    let count = match count {
+        Count::Replicas(number) => format!(" --replicas {number}"),
+        Count::Unknown => " --replicas N".to_owned(),
+        Count::Any => String::new(),
+    };
+    format!("beamlink validate {nodes}{count} --wait 120")
+}
+
+/// The directory for the exports before a restart. The commands name it in their paths, because the
+/// flags and variables that lead to the nodes may have paths that are relative to the current one.
+pub(super) const RESTART_DIRECTORY: &str = "before-restart";
+
+/// The commands that keep the events of one store across restarts.
+pub(super) struct Backup {
+    pub(super) export: String,
+    pub(super) compare: String,
+    pub(super) import: String,
+}
+
+impl Backup {
+    /// Returns the commands for `store`, which runs on `node`. The comparison and the import also
+    /// read the older exports that `--force` has kept under another name.
+    pub(super) fn of(store: &str, node: &NodeName) -> Backup {
+        let name = store.replace('%', "%25").replace('/', "%2F");
+        let file = quoted(&format!("{RESTART_DIRECTORY}/{name}.events"));
+        let files = format!("{file}*");
+        Backup {
+            export: events("export", &file, store, node),
+            compare: events("compare", &files, store, node),
+            import: events("import", &files, store, node) + " --keep-both",
+        }
+    }
 }
 
 /// Returns the prefix of the names of all files that a rescue of `store` exports. Hyphens in

@@ -3,6 +3,7 @@
 pub(super) mod cluster_monitor;
 mod commands;
 pub(super) mod foreign;
+mod members;
 pub(super) mod precautions;
 mod rescue;
 mod restarts;

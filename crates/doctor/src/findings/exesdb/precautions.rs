@@ -11,36 +11,53 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use super::commands::{self, Count};
 use super::stores::{has_exports, has_unknown_replicas, nonempty_replicas};
 use super::version::{self, CANNOT_EXPORT};
-use super::{cluster_monitor, commands, restarts};
+use super::{cluster_monitor, members, restarts};
 use crate::NodeName;
 use crate::finding::Finding;
+use crate::findings::majority::answered;
 use crate::remedy::{Effect, Steps, passive};
 use crate::severity::Severity;
 use crate::survey::{Examined, Facts, Services};
 
-/// The warning that precedes the remedies of a failing report about ExESDB. It is omitted if no
-/// remedy starts or connects a node.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Warning;
+/// A node with a lone replica, and the id of its store if that is known.
+pub(super) type Lone<'a> = (&'a NodeName, Option<&'a str>);
+
+/// The warning that precedes the remedies of a failing report. It is omitted if no remedy starts or
+/// connects a node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Warning {
+    /// The cluster runs ExESDB.
+    LoneNodes,
+    /// No named node has answered, so the doctor cannot know whether it runs ExESDB.
+    IfExEsdb,
+}
 
 impl Warning {
     /// Returns the sentences, which follow the word "first".
     pub(crate) fn sentences(self) -> Vec<Steps> {
-        let sentences = [
-            "save the events of each ExESDB node that runs alone, also one that this report does \
-             not show",
-            "It deletes them when it stops or meets another node",
-            "Run the doctor on its host (docs/BACKUP.md)",
-            "If it is down, copy its data directory before you start it",
-        ];
-        sentences.map(passive).into()
+        let sentences: &[&str] = match self {
+            Warning::LoneNodes => &[
+                "save the events of each ExESDB node that runs alone, also one that this report \
+                 does not show",
+                "It deletes them when it stops or meets another node",
+                "Run the doctor on its host (docs/BACKUP.md)",
+                "If it is down, copy its data directory before you start it",
+            ],
+            Warning::IfExEsdb => &[
+                "save the events of each node that has not answered if it runs ExESDB, because it \
+                 can delete them when it stops or meets another node (docs/BACKUP.md)",
+            ],
+        };
+        Vec::from_iter(sentences.iter().copied().map(passive))
     }
 
-    pub(crate) fn text(self) -> &'static str {
+    /// Returns the text of [`Warning::LoneNodes`], the only warning of a report without findings.
+    pub(crate) fn of_empty_report() -> &'static str {
         static TEXT: LazyLock<String> =
-            LazyLock::new(|| format!("first {}", Steps::sentences(Warning.sentences())));
+            LazyLock::new(|| format!("first {}", Steps::sentences(Warning::LoneNodes.sentences())));
         &TEXT
     }
 }
@@ -55,18 +72,32 @@ pub(crate) struct Context {
     /// Whether the doctor could not examine what it was asked to. The report then fails even if it
     /// has no fault.
     pub(crate) could_not_look: bool,
+    /// See [`are_silent`].
+    pub(crate) named_are_silent: bool,
 }
 
 impl Context {
-    /// Returns the warning to save the events first, if the cluster runs ExESDB and the report with
-    /// the findings `found` fails.
+    /// Returns the warning to save the events first, if the cluster may run ExESDB and the report
+    /// with the findings `found` fails.
     pub(crate) fn warning(self, found: &[Finding], all: &[Examined]) -> Option<Warning> {
         let has_fault = found
             .iter()
             .any(|finding| finding.severity == Severity::Fault);
         let is_exesdb = self.expects_exesdb || all.iter().any(shows_exesdb);
-        (is_exesdb && (has_fault || self.could_not_look)).then_some(Warning)
+        let warning = match is_exesdb {
+            true => Some(Warning::LoneNodes),
+            false => (self.named_are_silent && !found.is_empty()).then_some(Warning::IfExEsdb),
+        };
+        warning.filter(|_| has_fault || self.could_not_look)
     }
+}
+
+/// Returns whether nodes were `named`, and none of them has answered, not even under another name.
+pub(crate) fn are_silent(named: &[NodeName], all: &[Examined]) -> bool {
+    let aliases = all.iter().filter(|node| named.contains(&node.node));
+    let real_names = Vec::from_iter(aliases.filter_map(Examined::real_name));
+    let is_named = |node: &NodeName| named.contains(node) || real_names.contains(node);
+    !named.is_empty() && !answered(all).any(|(node, _)| is_named(node))
 }
 
 /// Adds the advice on saving ExESDB's events to the remedies in `found`, which must be the complete
@@ -77,7 +108,7 @@ pub(crate) fn add_precautions(
     services: &BTreeMap<NodeName, Services>,
     context: Context,
 ) {
-    let warns = context.warning(found, all).is_some();
+    let warning = context.warning(found, all);
     let mut lone = Vec::from_iter(all.iter().flat_map(|node| lone_replicas(node, services)));
     // Leave out the replicas for which a finding already has an export command. The rescue of a
     // split store begins with its own exports.
@@ -86,13 +117,12 @@ pub(crate) fn add_precautions(
         let mut steps = found.iter().flat_map(|finding| &finding.plan().commands);
         !steps.any(|(_, command)| Some(command) == export.as_ref())
     });
-    let lone_nodes = Vec::from_iter(lone.iter().map(|(node, _)| *node));
-    restarts::add_warnings(found, all, &lone_nodes, services);
-    if !warns && lone.is_empty() || found.iter().all(is_passive) {
+    restarts::add_advice(found, all, &lone, services);
+    if warning.is_none() && lone.is_empty() || found.iter().all(is_passive) {
         return;
     }
     let split = found.iter().find(|finding| has_exports(finding));
-    let first = saving(warns, split, &lone, all, services);
+    let first = saving(warning, split, &lone, all, services);
     for finding in found {
         finding.revise(|remedy| remedy.precaution = first.clone());
     }
@@ -120,7 +150,7 @@ fn is_passive(finding: &Finding) -> bool {
 fn lone_replicas<'a>(
     node: &'a Examined,
     services: &'a BTreeMap<NodeName, Services>,
-) -> Vec<(&'a NodeName, Option<&'a str>)> {
+) -> Vec<Lone<'a>> {
     let (Some(facts), Some(services)) = (&node.facts, services.get(&node.node)) else {
         return Vec::new();
     };
@@ -133,18 +163,18 @@ fn lone_replicas<'a>(
 }
 
 /// Returns the advice on saving the `lone` replicas and the sides of a `split` store, with one
-/// sentence for each step. If `warns` is set, the advice begins with the [`Warning`], and the steps
-/// do not repeat what that says.
+/// sentence for each step. The advice begins with the `warning`, and the steps do not repeat what
+/// that says.
 fn saving(
-    warns: bool,
+    warning: Option<Warning>,
     split: Option<&Finding>,
-    lone: &[(&NodeName, Option<&str>)],
+    lone: &[Lone<'_>],
     all: &[Examined],
     services: &BTreeMap<NodeName, Services>,
 ) -> Vec<Steps> {
-    let (mut steps, reason) = match warns {
-        true => (Warning.sentences(), ""),
-        false => (
+    let (mut steps, reason) = match warning {
+        Some(warning) => (warning.sentences(), ""),
+        None => (
             vec![passive("save the events")],
             ", and deletes its replica when it stops or meets another node",
         ),
@@ -177,8 +207,11 @@ fn saving(
     };
     let stop_writes = cluster_monitor::stop_writes(all, services);
     steps.extend(stop_writes.into_iter().map(Steps::capitalized));
+    steps.push(passive(
+        "Keep the writes off until the import has succeeded",
+    ));
     steps.extend(run(commands::export_lone));
-    if !warns && all.iter().any(Examined::is_silent) {
+    if warning.is_none() && all.iter().any(Examined::is_silent) {
         steps.push(passive(
             "If a node runs that did not answer, run the doctor on its host, too",
         ));
@@ -187,11 +220,14 @@ fn saving(
     steps.push(passive(
         "If you rename a node, dial its new name afterwards",
     ));
-    steps.extend(lone.first().map(|(node, _)| {
-        passive("Wait until ")
-            .command(commands::wait(node, "N"))
-            .text(" succeeds, with the number of ExESDB nodes for N")
-    }));
+    let wait = commands::wait(lone.first().map(|(node, _)| *node), Count::Unknown);
+    let wait = passive("Wait until ")
+        .command(wait)
+        .text(" succeeds, where N is the number of nodes with the store");
+    steps.push(match members::of_stores(all, services).len() {
+        ..=1 => wait,
+        _ => wait.text(". If the stores differ in size, name all their nodes, and omit --replicas"),
+    });
     steps.extend(run(commands::import_lone));
     steps.push(passive("Move the files away once that has succeeded"));
     steps

@@ -1,33 +1,35 @@
-//! Adds a warning to each remedy that needs the restart of a running ExESDB node.
+//! Adds the procedure for restarts to each remedy that needs one of a running ExESDB node.
 //!
 //! These remedies change a setting that takes effect only at the node's next start. A node deletes
-//! its replica when it stops, so restarts that overlap erase the store. With one or two members, a
-//! single restart can do that.
+//! its replica when it stops, so a restart can erase the store. A node that boots also acknowledges
+//! appends, and then deletes them. Section 6 of `docs/EXESDB.md` has the same steps.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use beamlink_wire::shell::quoted;
-
+use super::commands::{Backup, RESTART_DIRECTORY};
 use super::foreign::{is_foreign, is_of_foreign_store};
+use super::precautions::Lone;
 use super::stores::{has_exports, has_unknown_replicas, judgements, nonempty_replicas};
 use super::version::{self, CANNOT_EXPORT};
-use super::{cluster_monitor, commands};
+use super::{cluster_monitor, members};
 use crate::NodeName;
-use crate::cluster::exesdb::store::Judgement;
+use crate::cluster::exesdb::FIX;
 use crate::cluster::exesdb::store::StoreFault::{NoQuorum, Outside, Split, Stalled};
+use crate::cluster::exesdb::store::{Judgement, listed};
 use crate::code::Code;
 use crate::finding::Finding;
-use crate::remedy::{Role, Steps, passive};
+use crate::remedy::{Restart, Role, Steps, passive};
 use crate::survey::{Examined, Services};
 
-/// Appends the warning to each remedy in `found` that needs a restart. The nodes `lone` get steps
-/// of their own from `precautions.rs`.
-pub(super) fn add_warnings(
+/// Adds the advice on restarts to each remedy in `found` that needs one. The replicas `lone` get
+/// steps of their own from `precautions.rs`.
+pub(super) fn add_advice(
     found: &mut [Finding],
     all: &[Examined],
-    lone: &[&NodeName],
+    lone: &[Lone<'_>],
     services: &BTreeMap<NodeName, Services>,
 ) {
+    let needs_restart = |finding: &Finding| finding.plan().needs_restart();
     if !found.iter().any(needs_restart) {
         return;
     }
@@ -35,96 +37,179 @@ pub(super) fn add_warnings(
         return;
     };
     for finding in found.iter_mut().filter(|finding| needs_restart(finding)) {
-        let reason = passive("An ExESDB node deletes its replica when it stops, ");
-        finding.revise(|remedy| remedy.restart = reason + advice.clone());
+        finding.revise(|remedy| remedy.restart = advice.clone());
     }
 }
 
-fn needs_restart(finding: &Finding) -> bool {
-    finding.plan().needs_restart()
+/// A store, and the node from which to export it.
+struct Source<'a> {
+    store: &'a str,
+    node: &'a NodeName,
+    may_have_events: bool,
 }
 
-/// Returns the second half of the warning, which says what to do. Returns `None` if no examined
-/// node has a replica that needs the warning.
+/// Returns a source for each ExESDB store that has a replica besides those in `lone`.
+fn sources<'a>(
+    all: &'a [Examined],
+    lone: &[Lone<'_>],
+    services: &'a BTreeMap<NodeName, Services>,
+) -> Vec<Source<'a>> {
+    let mut sources = Vec::new();
+    for (store, members) in members::of_stores(all, services) {
+        let is_source = |node: &&Examined| {
+            members.running.contains(&node.node) && !lone.contains(&(&node.node, Some(store)))
+        };
+        let streams = |node: &Examined| services.get(&node.node)?.streams.get(store).copied();
+        let may_have_events = |node: &Examined| match services.get(&node.node) {
+            Some(services) if services.replicas.get(store).is_some() => {
+                nonempty_replicas(node, services).any(|replica| replica.id.as_str() == store)
+            }
+            _ => true,
+        };
+        let nodes = all.iter().filter(is_source);
+        let best = nodes.min_by_key(|node| (streams(node) <= Some(0), !may_have_events(node)));
+        let best = best.filter(|_| !is_foreign(store, services));
+        sources.extend(best.map(|node| Source {
+            store,
+            node: &node.node,
+            may_have_events: may_have_events(node),
+        }));
+    }
+    sources
+}
+
+/// Returns `None` if no examined node has a replica that needs the advice.
 fn advice(
     found: &[Finding],
     all: &[Examined],
-    lone: &[&NodeName],
+    lone: &[Lone<'_>],
+    services: &BTreeMap<NodeName, Services>,
+) -> Option<Restart> {
+    let nodes = Vec::from_iter(all.iter().filter(|node| node.has_exesdb(services)));
+    let is_unknown = |node: &&&Examined| {
+        let services = services.get(&node.node);
+        services.is_none_or(|services| has_unknown_replicas(node, services))
+            && !lone.contains(&(&node.node, None))
+    };
+    let unknown = Vec::from_iter(
+        nodes
+            .iter()
+            .filter(is_unknown)
+            .map(|node| node.node.clone()),
+    );
+    let sources = sources(all, lone, services);
+    // Beside the steps for a lone node, give advice only if another replica may have events,
+    // because those steps do not save them.
+    let has_others = !unknown.is_empty() || sources.iter().any(|source| source.may_have_events);
+    if nodes.is_empty() || !lone.is_empty() && !has_others {
+        return None;
+    }
+    let reason = passive("An ExESDB node deletes its replica when it stops, ");
+    let (advice, procedure) = match obstacle(found, all, services) {
+        Some(obstacle) => (obstacle, Vec::new()),
+        None if sources.is_empty() => (
+            passive("so restart one only as section 6 of docs/EXESDB.md says"),
+            Vec::new(),
+        ),
+        None => (
+            passive("so restart one only by ") + passive("these steps").role(Role::Reference),
+            procedure(&sources, &unknown, all, services),
+        ),
+    };
+    Some(Restart {
+        warning: reason + advice,
+        procedure,
+    })
+}
+
+fn exesdb_stores(all: &[Examined], services: &BTreeMap<NodeName, Services>) -> Vec<Judgement> {
+    let mut stores = judgements(all, services);
+    stores.retain(|store, _| !is_foreign(store, services));
+    stores.into_values().collect()
+}
+
+/// Returns the second half of the warning if the procedure cannot work, because an ordinary export
+/// would fail or save only one side.
+fn obstacle(
+    found: &[Finding],
+    all: &[Examined],
     services: &BTreeMap<NodeName, Services>,
 ) -> Option<Steps> {
-    let others = Vec::from_iter(all.iter().filter(|node| !lone.contains(&&node.node)));
-    let nodes = others.iter().filter(|node| node.has_exesdb(services));
-    let mut members = BTreeSet::from_iter(nodes.clone().map(|node| &node.node));
-    let node = *members.first()?;
-    let has_events = |node: &&NodeName| {
-        let streams = services.get(*node).map(|services| &services.streams);
-        streams.is_some_and(|streams| streams.values().any(|count| *count > 0))
-    };
-    let may_have_events = |node: &&&Examined| {
-        services.get(&node.node).is_none_or(|services| {
-            has_unknown_replicas(node, services)
-                || nonempty_replicas(node, services).next().is_some()
-        })
-    };
-    // Prefer a node with known events as the source of the export. Beside the steps for a lone
-    // node, give advice only if another node may have events, because those steps do not save them.
-    let source = members.iter().copied().find(has_events);
-    let source = source.or(lone.is_empty().then_some(node));
-    let source = source.or_else(|| Some(&nodes.clone().find(may_have_events)?.node))?;
     if version::finding(services).is_some() {
         return Some(passive(format!("and {CANNOT_EXPORT}")));
     }
-    // Advise no export beside a split store or a lost quorum, because an ordinary one would fail or
-    // save only one side. Look at the faults of the stores, not only at the findings. A report
-    // about a partition has no separate finding `no-quorum`.
-    let mut stores = judgements(all, services);
-    stores.retain(|store, _| !is_foreign(store, services));
-    let faults = || stores.values().flat_map(|store| &store.faults);
+    // Look at the faults of the stores, not only at the findings. A report about a partition has no
+    // separate finding `no-quorum`.
+    let stores = exesdb_stores(all, services);
+    let faults = || stores.iter().flat_map(|store| &store.faults);
     let is_split = |fault| matches!(fault, &Split(_) | &Outside(_));
     let is_rescue = |finding: &Finding| {
         finding.code == Code::SplitBrain && !is_of_foreign_store(finding) || has_exports(finding)
     };
-    if faults().any(is_split) || found.iter().any(is_rescue) {
-        return Some(
-            passive("so restart no node until the split store is repaired").role(Role::NoRestart),
-        );
-    }
-    if faults().any(|fault| matches!(fault, NoQuorum { .. })) {
-        return Some(
-            passive("so restart no node until the store has a quorum again").role(Role::NoRestart),
-        );
-    }
-    members.extend(nodes.flat_map(|node| node.store_members()));
-    let sizes = stores.values().map(|store| store.members().len());
-    let first = match sizes.min().unwrap_or(members.len()) {
-        // With so few members, one restart can erase the store, so the export must have every
-        // event.
-        ..=2 => (passive("so ") + Steps::sentences(cluster_monitor::stop_writes(all, services)))
-            .text(". Keep the writes off across the restart. Before the restart, export"),
-        _ => passive("so export first"),
+    let condition = if faults().any(is_split) || found.iter().any(is_rescue) {
+        "the split store is repaired"
+    } else if faults().any(|fault| matches!(fault, NoQuorum { .. })) {
+        "the store has a quorum again"
+    } else {
+        return None;
     };
+    Some(passive(format!("so restart no node until {condition}")).role(Role::NoRestart))
+}
+
+/// Returns the five steps. The nodes `unknown` have not said which stores they run.
+fn procedure(
+    sources: &[Source<'_>],
+    unknown: &[NodeName],
+    all: &[Examined],
+    services: &BTreeMap<NodeName, Services>,
+) -> Vec<Steps> {
+    let fix = match cluster_monitor::fix_commands(all, services) {
+        Some(commands) => passive("Fix the running nodes with ") + commands,
+        None => passive("The running nodes need no fix for ExESDB's defect"),
+    };
+    let stop = passive(
+        "Stop all writes, also beamlink's, and keep them off until step 5. Stop no node or \
+         application that contains ExESDB. Section 6 of docs/EXESDB.md says how",
+    );
+    let mut export = passive(format!(
+        "Create a new directory with `mkdir {RESTART_DIRECTORY}`"
+    ));
+    let mut compare = Vec::new();
+    for source in sources {
+        let backup = Backup::of(source.store, source.node);
+        export = export.text(". Run ").command(backup.export);
+        let run = passive("Run ").command(backup.compare);
+        compare.push(run.text(", and if that fails, ").command(backup.import));
+    }
+    if !unknown.is_empty() {
+        let nodes = listed(unknown);
+        export = export.text(format!(". Do the same for any other store on {nodes}"));
+    }
     // While a member is down, stopped, stalled or cut off, even one restart can cost the quorum.
     let lacks_member = |store: &Judgement| {
         let main = store.sides.first();
         main.is_some_and(|side| side.nodes.len() < store.members().len())
             || store.faults.iter().any(|fault| matches!(fault, Stalled(_)))
     };
-    let before = match stores.values().any(lacks_member) {
-        true => ". Stop no working member until all members work. Then restart one node",
-        false => "",
+    let begin = match exesdb_stores(all, services).iter().any(lacks_member) {
+        true => "Stop no working member until all members work. Then restart",
+        false => "Restart",
     };
-    let (wait, source) = (commands::wait(node, members.len()), quoted(source.as_str()));
-    Some(
-        first
-            .text(" (")
-            .command(format!("beamlink events export FILE --node {source}"))
-            .text(format!("){before}, and stop no other node until "))
-            .command(wait)
-            .text(" succeeds. Afterwards run ")
-            .command(format!("beamlink events compare FILE --node {source}"))
-            .text(", and if events are missing, ")
-            .command(format!(
-                "beamlink events import FILE --keep-both --node {source}"
-            )),
-    )
+    let wait = members::wait(sources.iter().map(|source| source.node), all, services);
+    let restart = passive(format!(
+        "{begin} one node at a time, with `{FIX}`. After each, wait until "
+    ))
+    .command(wait)
+    .text(" succeeds. For a new cookie or gossip secret, see the table in section 6");
+    let finish = Steps::sentences(compare).text(". Then start the writes");
+    vec![
+        fix,
+        stop,
+        export.text(". Go on only after success"),
+        restart,
+        finish,
+    ]
 }
+
+#[cfg(test)]
+mod tests;

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::foreign::{is_foreign, without_repairs};
 use super::rescue::Rescue;
 use super::stalls::{is_stalled, with_stalls};
-use super::{cluster_monitor, commands, version};
+use super::{cluster_monitor, commands, members, version};
 use crate::NodeName;
 use crate::cluster::exesdb::store::{Judgement, Replica, Side, StoreFault, View, listed};
 use crate::cluster::exesdb::{LocalReplica, Replicas};
@@ -212,10 +212,10 @@ pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
             finding.revise(|remedy| remedy.steps.fill(Role::StopWrites, &steps));
         }
     }
-    if let Some((node, count)) = store_to_wait_for(all, &judgements) {
-        let wait = passive("")
-            .command(commands::wait(node, count))
-            .text(" succeeds");
+    let settled = Vec::from_iter(judgements.values().filter_map(settled_node));
+    if !settled.is_empty() {
+        let wait = members::wait(settled, all, services);
+        let wait = passive("").command(wait).text(" succeeds");
         for finding in &mut found {
             finding.revise(|remedy| remedy.steps.fill(Role::Wait, &wait));
         }
@@ -297,23 +297,11 @@ fn will_replace_replica(
     stores.any(|store| store.faults.is_empty() && store.members().len() > 1)
 }
 
-/// Returns the arguments for a `beamlink validate` command: a node that runs a store, and the
-/// number of members that the store should have. Returns `None` if all such nodes are starting,
-/// because they may not have met the other members yet.
-fn store_to_wait_for<'a>(
-    all: &'a [Examined],
-    judgements: &'a BTreeMap<&str, Judgement>,
-) -> Option<(&'a NodeName, usize)> {
-    let node = judgements.values().find_map(|store| {
-        let mut nodes = store.sides.iter().flat_map(|side| &side.nodes);
-        nodes.find(|node| !store.starting.contains(node))
-    })?;
-    let mut members = BTreeSet::from_iter(judgements.values().flat_map(Judgement::members));
-    // Also count the ExESDB nodes that are starting. A node leaves the store when it stops
-    // gracefully, so after a restart it is not listed as a member yet.
-    let booting = answered(all).filter(|(_, it)| it.is_starting() && it.runs("ex_esdb"));
-    members.extend(booting.map(|(node, _)| node));
-    Some((node, members.len()))
+/// Returns a node that runs `store` and is not starting. One that is starting may not have met the
+/// other members yet, and so cannot tell their number.
+fn settled_node(store: &Judgement) -> Option<&NodeName> {
+    let mut nodes = store.sides.iter().flat_map(|side| &side.nodes);
+    nodes.find(|node| !store.starting.contains(node))
 }
 
 /// Returns a finding for each node that others list and that did not answer us, unless `found` has
@@ -581,4 +569,4 @@ fn guests_first(all: &[Examined]) -> Vec<Finding> {
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

@@ -5,7 +5,9 @@ use crate::code::Code;
 use crate::code::Section;
 use crate::finding::Subject;
 use crate::remedy::{Role, connects, restarts};
-use crate::survey::{Facts, Gateway, Matrix, Reach, Refused, Store, Stores, Survey};
+use crate::survey::{
+    Facts, Gateway, Matrix, Obstacle, Reach, Refused, Stage, Store, Stores, Survey,
+};
 use crate::term::{Atom, Term};
 
 fn remedy(code: Code, applications: &[&str]) -> String {
@@ -47,7 +49,10 @@ fn a_setting_for_the_next_start_comes_with_precautions_beside_exesdb() {
         assert_eq!(remedy(*code, &["phoenix"]), code.remedy());
         if code.remedy().contains("next start") {
             let remedy = remedy(*code, &["ex_esdb", "ex_esdb_gater"]);
-            assert!(remedy.contains("--replicas 1 "), "{code}: {remedy}");
+            assert!(
+                remedy.contains("section 6 of docs/EXESDB.md"),
+                "{code}: {remedy}"
+            );
         }
     }
 }
@@ -60,10 +65,10 @@ const DELETES: &str = "An ExESDB node deletes its replica when it stops";
 fn only_these_remedies_need_no_restart_of_exesdb() {
     let is_bare = |code: &&Code| !remedy(**code, &["ex_esdb"]).contains(DELETES);
     let bare = Vec::from_iter(Code::ALL.iter().filter(is_bare).map(|code| code.name()));
-    let expected = "cookie-file-mode host-unresolved host-silent via-failed epmd-down node-unknown \
+    let expected = "cookie-file-mode host-unresolved host-silent via-failed epmd-silent node-unknown \
         node-frozen certificate-not-yet-valid certificate-expired certificate-other-host \
         certificate-without-san certificate-usage not-allowed not-erlang handshake-failed \
-        rpc-failed node-unexamined dns-unanswered dns-no-node guest-behind-dns-name own-echo-lost \
+        rpc-failed node-unexamined dns-unanswered guest-behind-dns-name own-echo-lost \
         crashing-heartbeats kubernetes-forbidden kubernetes-unanswered kubernetes-not-ready \
         gossip-clock-differs reckon-clock-differs gossip-out-of-reach partitioned \
         overlapping-partition missing-edge connection-lost mnesia-split mnesia-stopped \
@@ -266,7 +271,7 @@ fn each_report_with_a_fault_first_warns_of_lone_nodes_that_were_not_examined() {
 }
 
 #[test]
-fn export_first_prefers_a_replica_with_events() {
+fn the_export_prefers_a_replica_with_events() {
     for (states, expected) in [
         ([State::Empty, State::Empty], "a@h"),
         ([State::Empty, State::OneOfTwo], "c@h"),
@@ -280,7 +285,7 @@ fn export_first_prefers_a_replica_with_events() {
         let subject = Subject::Node(name("d@h"));
         let mut found = [Finding::new(Code::CookieMismatch, subject, "seen")];
         finish(&mut found, &survey);
-        let export = format!("export FILE --node {expected}`), and stop no other node");
+        let export = format!("export before-restart/s.events --store s --node {expected}`");
         assert!(found[0].remedy.contains(&export), "{}", found[0]);
     }
 }
@@ -321,7 +326,7 @@ fn beside_a_lone_node_a_member_gets_the_warning_unless_its_replica_is_empty() {
         let subject = Subject::Node(name("c@h"));
         let mut found = [Finding::new(Code::CookieMismatch, subject, "seen")];
         finish(&mut found, &survey);
-        let has_it = found[0].remedy.contains("export FILE --node c@h");
+        let has_it = found[0].remedy.contains(DELETES);
         assert_eq!(has_it, is_needed, "{state:?}: {}", found[0]);
     }
 }
@@ -386,9 +391,29 @@ fn without_any_answer_the_settings_or_a_name_show_exesdb() {
         let context = Context {
             expects_exesdb,
             could_not_look,
+            named_are_silent: true,
         };
         add_precautions(&mut found, &nodes, &BTreeMap::new(), context);
         assert_eq!(found[0].remedy.starts_with(PARAGRAPH), is_needed, "{node}");
+    }
+}
+
+/// Given only a cookie, the doctor once advised to open the firewall before a lone store.
+#[test]
+fn one_sentence_is_about_exesdb_if_no_named_node_has_answered() {
+    for (named, is_needed) in [(&["b@h"][..], true), (&["a@h", "b@h"], false), (&[], false)] {
+        let mut survey = survey(State::NoExEsdb);
+        add_node(&mut survey, "b@h", State::NoExEsdb);
+        survey.nodes[1].facts = None;
+        survey.nodes[1].reach.stopped = Some((Stage::Tcp, Obstacle::Tcp(None)));
+        survey.named = Vec::from_iter(named.iter().map(|node| name(node)));
+        let precaution = take_precaution(&mut crate::findings(&survey)).unwrap_or_default();
+        assert_eq!(
+            precaution.contains("if it runs ExESDB"),
+            is_needed,
+            "{named:?}"
+        );
+        assert!(!precaution.contains(". "), "{precaution}");
     }
 }
 
@@ -455,7 +480,7 @@ fn folding_hides_no_precaution_and_no_condition() {
     let warnings = [
         "if this is another cluster",
         "first save the events",
-        "events export FILE",
+        DELETES,
         "restart no node",
     ];
     let mut folded = 0;
@@ -485,6 +510,8 @@ fn folding_hides_no_precaution_and_no_condition() {
                 assert_eq!(text.matches(warning).count(), 1, "{warning}: {text}");
             }
             let [condition, ..] = warnings;
+            let needs_restart = whole.contains(condition) && state == State::Empty;
+            assert!(!needs_restart || text.contains(DELETES), "{text}");
             assert!(!whole.contains(condition) || shown.remedy.starts_with(condition));
         }
     }

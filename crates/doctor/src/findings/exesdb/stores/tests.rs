@@ -10,7 +10,7 @@ fn name(letter: char) -> NodeName {
 
 /// `a:abc:b` says that a names the members a, b and c, and the leader b. `a:-` does not run the
 /// store. Each node has a gateway worker, and lists all others.
-fn cluster(words: &str) -> Survey {
+pub(in crate::findings) fn cluster(words: &str) -> Survey {
     let mut survey = Survey::default();
     let names = Vec::from_iter(
         words
@@ -385,7 +385,7 @@ fn the_deletion_of_a_replica_without_a_leader_has_no_placeholder_left() {
 }
 
 /// Gives each node the defect of the `ClusterMonitor`, and returns the remedy for `code`.
-fn remedy_with_defect(mut survey: Survey, code: Code) -> String {
+pub(in crate::findings) fn remedy_with_defect(mut survey: Survey, code: Code) -> String {
     for services in survey.services.values_mut() {
         if let Ok(Some(gateway)) = &mut services.gateway {
             gateway.has_defect = true;
@@ -406,32 +406,18 @@ fn disconnect_c(survey: &mut Survey) {
 
 /// Setting the fix's variable restarts the nodes, and the hint once did not say what that costs.
 #[test]
-fn the_warning_about_a_restart_fits_the_state_of_the_store() {
-    let export = [
-        "events export FILE",
-        "validate",
-        "events compare FILE",
-        "--keep-both",
-    ];
-    let stop = ["rpc a@h --all", "stop the writes", "across the restart"];
-    let few = [&stop[..], &export].concat();
-    for (views, expected) in [
-        ("a:a:a", &few[..]),
-        ("a:ab:a b:ab:a", &few),
-        ("a:abc:a b:abc:a c:abc:a", &export),
-        ("a:abc:a b:abc:a", &export),
-        ("a:ab:a b:ab:a c:c:c", &["restart no node"]),
-        ("a:ab:a b:ab:a c:abc:", &["restart no node"]),
-        ("a:abcd:a b:abcd:a", &["restart no node"]),
+fn no_node_is_restarted_beside_a_split_or_without_a_quorum() {
+    for views in [
+        "a:ab:a b:ab:a c:c:c",
+        "a:ab:a b:ab:a c:abc:",
+        "a:abcd:a b:abcd:a",
     ] {
         let remedy = remedy_with_defect(cluster(views), Code::ClusterMonitorCrashes);
         let (_, advice) = remedy
             .split_once("deletes its replica when it stops")
             .expect(views);
-        let mut said = [&few[..], &["restart no node"]].concat();
-        said.retain(|phrase| advice.contains(phrase));
-        said.sort_by_key(|phrase| advice.find(phrase));
-        assert_eq!(said, expected, "{views}: {advice}");
+        assert!(advice.starts_with(", so restart no node"), "{advice}");
+        assert!(!advice.contains('`'), "{advice}");
     }
 }
 
@@ -453,7 +439,7 @@ fn no_working_member_is_restarted_while_another_is_missing() {
             is_missing,
             "{remedy}"
         );
-        assert!(remedy.contains("stop no other node until"), "{remedy}");
+        assert!(remedy.contains("--replicas 3 "), "{remedy}");
     }
 }
 

@@ -1,0 +1,64 @@
+//! The members of each store, and the command that waits until all of them run it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::commands::{self, Count};
+use crate::NodeName;
+use crate::survey::{Examined, Services};
+
+/// The nodes of one store.
+#[derive(Default)]
+pub(super) struct Members<'a> {
+    /// The nodes that have said that they run the store.
+    pub(super) running: BTreeSet<&'a NodeName>,
+    /// Those nodes, and all that they name as members.
+    pub(super) all: BTreeSet<&'a NodeName>,
+}
+
+/// Returns the members of each store by its id. This also works without the section `exesdb`.
+pub(super) fn of_stores<'a>(
+    all: &'a [Examined],
+    services: &'a BTreeMap<NodeName, Services>,
+) -> BTreeMap<&'a str, Members<'a>> {
+    let mut stores: BTreeMap<&str, Members<'_>> = BTreeMap::new();
+    for node in all {
+        let mut add = |id, members: Vec<&'a NodeName>| {
+            let store = stores.entry(id).or_default();
+            store.running.insert(&node.node);
+            store.all.extend(members.into_iter().chain([&node.node]));
+        };
+        for store in node.replicas() {
+            add(&store.id, store.members.iter().flatten().collect());
+        }
+        let services = services.get(&node.node).into_iter();
+        for replica in services.flat_map(|services| &services.replicas.stores) {
+            add(replica.id.as_str(), replica.members.iter().collect());
+        }
+    }
+    stores
+}
+
+/// Returns the command that waits until each store runs on all of its members. If the stores have
+/// one size, it names only `nodes`.
+pub(super) fn wait<'a>(
+    nodes: impl IntoIterator<Item = &'a NodeName>,
+    all: &[Examined],
+    services: &BTreeMap<NodeName, Services>,
+) -> String {
+    let stores = of_stores(all, services);
+    let sizes = BTreeSet::from_iter(stores.values().map(|store| store.all.len()));
+    let members = BTreeSet::from_iter(stores.values().flat_map(|store| &store.all).copied());
+    // A node that boots is not a member yet, and may have ExESDB only as a dependency.
+    let may_join = |node: &&Examined| {
+        node.is_starting() && node.has_exesdb(services) && !members.contains(&node.node)
+    };
+    let booting = Vec::from_iter(all.iter().filter(may_join).map(|node| &node.node));
+    match sizes.first() {
+        Some(size) if sizes.len() == 1 && booting.is_empty() => {
+            commands::wait(nodes, Count::Replicas(*size))
+        }
+        // Name the nodes instead of counting them. `--replicas` demands one number of all stores,
+        // and `--expect` would also count the writers, which the user stops.
+        _ => commands::wait(members.into_iter().chain(booting), Count::Any),
+    }
+}
