@@ -80,4 +80,10 @@ impl Program {
         self.running.signal("INT");
         self.running.wait(limit)
     }
+
+    /// Sends SIGTERM, and returns the exit status, or `None` if it still runs after `limit`.
+    pub fn terminate(mut self, limit: Duration) -> Option<ExitStatus> {
+        self.running.signal("TERM");
+        self.running.wait(limit)
+    }
 }

@@ -3,6 +3,7 @@
 //! A cluster takes seconds to start, so each test runs several checks on one.
 
 mod backup;
+mod bank_service;
 mod booting;
 mod cancelled;
 mod catalogue;
