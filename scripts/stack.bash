@@ -46,18 +46,16 @@ make_directory() {
 
 # Creates the directory $1 in that of the exports. Exits if this user cannot write to it.
 need_directory() {
-    local top=$exports
     make_directory "$exports/$1" && [ -w "$exports/$1" ] && return
     # Any other directory may have the files of other people, which the cure would take from them.
-    [[ $top == ~/* || $top == */ex-esdb-exports ]] || fail 1 "Cannot write to $exports/$1.
+    [[ $exports == ~/* || $exports == */ex-esdb-exports ]] ||
+        fail 1 "Cannot write to $exports/$1.
 Name a directory of your own in EX_ESDB_EXPORTS. If an earlier run has left pending/, restored/ or
 volumes/ in the old directory, copy them into the new one with sudo cp -r, and make the copies yours
 with sudo chown -R."
-    # An earlier release under sudo has also left the parents in the user's home to root.
-    while [[ ${top%/*} == ~/* && ! -w ${top%/*} ]]; do top=${top%/*}; done
     fail 1 "Cannot write to $exports/$1.
 If another user owns it, as after a run under sudo, run this command and then this script again:
-  $(printf 'sudo mkdir -p %q && sudo chown -R %q %q' "$exports" "$EUID" "$top")
+  $(printf 'sudo mkdir -p %q && sudo chown -R %q %q' "$exports" "$EUID" "$exports")
 Otherwise name another directory in EX_ESDB_EXPORTS. If the old one has pending/, restored/ or
 volumes/, copy them into the new one."
 }

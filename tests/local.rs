@@ -5,7 +5,9 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use beamlink::epmd::EpmdMode;
-use beamlink::otp::gen_server::{self, Answer, CallError, Context, From, GenServer, ServerOptions};
+use beamlink::otp::gen_server::{
+    self, Answer, CallError, Context, GenServer, ReplyTo, ServerOptions,
+};
 use beamlink::otp::supervisor::{ChildSpec, Restart, Strategy, Supervisor};
 use beamlink::runtime::{
     AliasMode, Destination, Exit, Item, MailboxLimit, Overflow, Process, Received, Runtime,
@@ -299,7 +301,7 @@ impl GenServer for Moody {
     async fn handle_call(
         &mut self,
         _: Term,
-        _: From<Term>,
+        _: ReplyTo<Term>,
         _: &mut Context<'_, Self>,
     ) -> Answer<Term> {
         Answer::Later
@@ -337,6 +339,18 @@ async fn a_child_that_fails_now_and_then_ends_nobody_else() {
     timeout(LIMIT, third).await.unwrap();
     assert!(node.runtime().is_alive(supervisor.pid()));
     assert_eq!(count.load(Ordering::Relaxed), 3);
+}
+
+#[tokio::test]
+async fn a_supervisor_refuses_two_children_with_one_id() {
+    let node = node().await;
+    let id = Atom::from_static("worker");
+    let worker = ChildSpec::process(id, SpawnOptions::default(), async |mut process: Process| {
+        process.receive().await;
+    });
+    let supervisor = Supervisor::new().child(worker.clone()).child(worker);
+    let error = supervisor.start(node.runtime()).await.unwrap_err();
+    assert_eq!(error.reason.to_string(), "{:duplicate_child_name, :worker}");
 }
 
 /// Starts so many children one after the other, and ends half of them by themselves and the rest with their supervisor.

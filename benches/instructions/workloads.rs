@@ -4,7 +4,7 @@ use std::hint::black_box;
 
 use beamlink::Cookie;
 use beamlink::dist::{Control, Frame, FrameDecoder, FrameLimits, Framing, encode_frame};
-use beamlink::otp::gen_server::{Answer, Context, From, GenServer, ServerOptions, call, start};
+use beamlink::otp::gen_server::{Answer, Context, GenServer, ReplyTo, ServerOptions, call, start};
 use beamlink::runtime::{Item, Runtime, RuntimeSettings};
 use beamlink::term::{Atom, Decoder, Pid, Term, deserialize, serialize, skip};
 use bytes::BytesMut;
@@ -188,7 +188,7 @@ impl GenServer for Echo {
     async fn handle_call(
         &mut self,
         request: Term,
-        _: From<Term>,
+        _: ReplyTo<Term>,
         _: &mut Context<'_, Self>,
     ) -> Answer<Term> {
         Answer::Reply(request)

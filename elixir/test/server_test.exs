@@ -154,6 +154,19 @@ defmodule Beamlink.ServerTest do
     assert log =~ "killed the program"
   end
 
+  test "a program that is too old for its parent must be rebuilt", %{name: name} do
+    file = Path.join(folder(), "runs")
+
+    # Such a program reports that it is ready without naming a version of the calls.
+    spawn_link(fn ->
+      until(fn -> File.exists?(file) end)
+      send(name, :beamlink_ready)
+    end)
+
+    assert {:incompatible, log} = failure(name, ~S(: >"$FILE"; sleep 300), env: [{"FILE", file}])
+    assert log =~ ~r/\[error\] .*too old .* rebuild the program/
+  end
+
   test "output keeps its level and stays text", %{name: name} do
     text = ~S(printf '12:00  WARN a\033[2J\377é\n' >&2; printf 'ERROR %05000d\nplain\nunfinished' 7)
     assert {{:exit_status, 0}, log} = failure(name, text)

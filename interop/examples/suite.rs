@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use beamlink::epmd::EpmdMode;
 use beamlink::otp::Raised;
-use beamlink::otp::gen_server::{Answer, Context, From, GenServer, ServerOptions};
+use beamlink::otp::gen_server::{Answer, Context, GenServer, ReplyTo, ServerOptions};
 use beamlink::otp::supervisor::{ChildSpec, Supervisor};
 use beamlink::runtime::{Exit, Process, Received, Runtime, SpawnOptions};
 use beamlink::term::{Atom, Pid, Term, to_term};
@@ -48,7 +48,7 @@ impl GenServer for Counter {
     async fn handle_call(
         &mut self,
         call: Call,
-        from: From<i64>,
+        from: ReplyTo<i64>,
         context: &mut Context<'_, Self>,
     ) -> Answer<i64> {
         match call {

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use beamlink::otp::erpc::{self, Request, RpcError};
-use beamlink::otp::gen_server::{self, Answer, CallError, Context, From, GenServer};
+use beamlink::otp::gen_server::{self, Answer, CallError, Context, GenServer, ReplyTo};
 use beamlink::runtime::Item;
 use beamlink::term::{Atom, Term};
 use beamlink::{Cookie, Node, NodeName};
@@ -200,7 +200,7 @@ impl GenServer for Tardy {
     async fn handle_call(
         &mut self,
         request: Term,
-        from: From<Term>,
+        from: ReplyTo<Term>,
         _: &mut Context<'_, Self>,
     ) -> Answer<Term> {
         self.0.fetch_add(1, Ordering::Relaxed);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use beamlink::otp::gen_server::{self, Answer, Context, From, GenServer};
+use beamlink::otp::gen_server::{self, Answer, Context, GenServer, ReplyTo};
 use beamlink::runtime::{Body, Item, Process};
 use beamlink::term::{Atom, Term, Typed};
 
@@ -49,7 +49,7 @@ impl GenServer for Ledger {
     async fn handle_call(
         &mut self,
         entry: Entry,
-        _: From<i64>,
+        _: ReplyTo<i64>,
         _: &mut Context<'_, Self>,
     ) -> Answer<i64> {
         self.enter(entry);

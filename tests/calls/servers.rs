@@ -3,7 +3,7 @@
 use std::sync::mpsc::{Sender, channel};
 use std::time::Duration;
 
-use beamlink::otp::gen_server::{Answer, CallError, Context, From, GenServer, Info};
+use beamlink::otp::gen_server::{Answer, CallError, Context, GenServer, Info, ReplyTo};
 use beamlink::otp::supervisor::{ChildSpec, Restart, Supervisor};
 use beamlink::runtime::{Exit, Item, Process, Received, SpawnOptions};
 use beamlink::term::{Atom, Term};
@@ -17,7 +17,7 @@ struct Store {
     count: i64,
     log: Vec<String>,
     #[serde(skip)]
-    waiting: Vec<From<Reply>>,
+    waiting: Vec<ReplyTo<Reply>>,
     /// Gets the reason for which the server ends.
     #[serde(skip)]
     heir: Option<Sender<String>>,
@@ -75,7 +75,7 @@ impl GenServer for Store {
     async fn handle_call(
         &mut self,
         call: Call,
-        from: From<Reply>,
+        from: ReplyTo<Reply>,
         context: &mut Context<'_, Self>,
     ) -> Answer<Reply> {
         match call {

@@ -9,7 +9,7 @@ use beamlink::otp::erpc::RpcError;
 use beamlink::otp::gen_server::{self, Answer, Context, GenServer, ReplyTo};
 use beamlink::probe::Probe;
 use beamlink::runtime::{PeerAddress, Process};
-use beamlink::term::{Atom, Term};
+use beamlink::term::Term;
 use beamlink::{Error, NodeName, Visitor};
 use futures_util::future::{join_all, try_join_all};
 use interop::{BeamNode, BeamOptions};
@@ -57,26 +57,6 @@ fn both_have_the_five_verbs() {
         ground.run(verbs).unwrap();
         let received = "Enum.take(Fixture.Echo.received() -- [call: 5, call: 5], 4)";
         ground.expect(received, "[cast: 1, info: 2, cast: 3, info: 4]");
-    });
-}
-
-#[test]
-#[expect(deprecated)]
-fn the_former_verbs_work() {
-    with_each(|ground| {
-        ground.run(async {
-            let (node, peer, app) = (ground.node(), &peer(), connect(ground).await.unwrap());
-            let [module, function] = ["erlang", "abs"].map(Atom::from_static);
-            assert_eq!(app.call("erlang", "abs", (-1,)).await, Ok(1));
-            assert_eq!(
-                app.rpc(&module, &function, vec![Term::Int(-1)])
-                    .value()
-                    .await,
-                Ok(1)
-            );
-            assert_eq!(node.rpc(peer, "erlang", "abs", (-1,)).value().await, Ok(1));
-            assert_eq!(node.call(("echo", peer), &1, LIMIT).await, Ok(1));
-        });
     });
 }
 

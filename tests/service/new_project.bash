@@ -4,7 +4,8 @@
 # PHOENIX_PUBSUB_PATH.
 set -euo pipefail
 files=$CHECKOUT/tests/service
-released=557d757512bbe6220f6d0118c2af52f872425f74
+released=$(sed -n 's/^release=//p' "$CHECKOUT/scripts/test-released")
+released=$(git -C "$CHECKOUT" rev-parse "$released")
 export LC_ALL=C.UTF-8 CARGO_TARGET_DIR=$CHECKOUT/target/service CARGO_TERM_QUIET=true
 export CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false CARGO_PROFILE_RELEASE_OPT_LEVEL=0
 unset MIX_ENV MIX_BUILD_PATH
@@ -45,13 +46,10 @@ has 'not Rust' "$said"
 cp "$files/main.rs.template" $main
 sed -i 's/^  defrust add(a, b)/&\n  defrust publish(message)/' lib/shop/pricing.ex
 
-step 'the released version on either side'
-git -C "$CHECKOUT" archive $released elixir | tar -x -C ..
+step 'the last release on either side'
+git -C "$CHECKOUT" archive "$released" elixir | tar -x -C ..
 mix beamlink.new old >/dev/null
-sed -i 's/package = "beamlink-node"/default-features = false/' native/old/Cargo.toml
 sed -i "s/rev = \"[0-9a-f]*\"/rev = \"$released\"/" native/old/Cargo.toml
-sed -i 's/^serde.*/tokio = "1"/' native/old/Cargo.toml
-cp "$files/released.rs.template" native/old/src/main.rs
 alone mix test
 program=$PWD/priv/native/pricing
 rm -r native/old priv/native/old lib/shop/old.ex test/shop/old_test.exs

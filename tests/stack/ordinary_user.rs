@@ -124,15 +124,13 @@ fn the_guide_works_without_root_and_after_sudo() {
     user.run(&format!("{elsewhere}; {STOP}; {start}"))
         .succeeds();
 
-    // The scripts of 0.1.4 left these to root.
-    for taken in [".local", ".local/state/beamlink/ex-esdb-exports/pending"] {
-        user.sudo(&format!("chown -R 0 {taken}")).succeeds();
-        let said = user.run(&start).fails(1);
-        assert!(said.contains("/ex-esdb-exports/pending."), "{said}");
-        let cure = command_in(&said, "sudo").replace("sudo ", "");
-        user.sudo(&cure).succeeds();
-        user.run(&start).succeeds();
-    }
+    user.sudo("chown -R 0 .local/state/beamlink/ex-esdb-exports/pending")
+        .succeeds();
+    let said = user.run(&start).fails(1);
+    assert!(said.contains("/ex-esdb-exports/pending."), "{said}");
+    let cure = command_in(&said, "sudo").replace("sudo ", "");
+    user.sudo(&cure).succeeds();
+    user.run(&start).succeeds();
     assert!(user.has_the_event());
     user.run(STOP).succeeds();
 }

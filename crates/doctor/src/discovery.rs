@@ -19,8 +19,3 @@ use super::findings::of_datagrams;
 pub fn findings(table: &Table, errors: &[ListenError]) -> Vec<Finding> {
     of_datagrams(table, errors, &beamlink_wire::host::name())
 }
-
-/// The former name of [`GossipSockets`].
-pub type Ears = GossipSockets;
-/// The former name of [`ListenError`].
-pub type Deaf = ListenError;

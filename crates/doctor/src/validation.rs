@@ -215,13 +215,6 @@ pub fn unknown_gossip(nodes: &[Examined], services: &BTreeMap<NodeName, Services
     nodes.iter().filter_map(sentence).collect()
 }
 
-/// Like [`store_check`], but does not check ExESDB's gateway workers.
-#[deprecated = "use `store_check`, which also finds a gateway worker without its store"]
-pub fn leader_check(members: &[&Examined]) -> Check {
-    let nodes: Vec<Examined> = members.iter().map(|node| (*node).clone()).collect();
-    store_check(&nodes, &BTreeMap::new())
-}
-
 /// Returns a sentence that says so, if the stores and Swarm were not examined because a node has
 /// an unsupported version of ExESDB.
 pub fn unsupported_version(services: &BTreeMap<NodeName, Services>) -> Option<String> {

@@ -104,21 +104,6 @@ impl Beam {
         )
     }
 
-    /// The former name of [`Beam::apply`].
-    ///
-    /// # Errors
-    /// As [`Beam::apply`].
-    #[deprecated = "use `apply`, as on a `Node` and a `Visitor`"]
-    #[track_caller]
-    pub fn call<T: DeserializeOwned>(
-        &self,
-        module: &str,
-        function: &str,
-        arguments: impl IntoArguments,
-    ) -> impl Future<Output = Result<T, TestError>> {
-        self.apply(module, function, arguments)
-    }
-
     /// Awaits `call`. If the remote call fails, prints the location of the `caller` and the
     /// exception as Elixir formats it, because the returned error has no fields for those. The test
     /// runner shows this output if the test fails.

@@ -60,7 +60,7 @@ defmodule Beamlink.Call do
   defp request(server, call, deadline) do
     with {:exit, {:shutdown, :not_started}} <- attempt(server, call, left(deadline)) do
       cond do
-        Server.calls(server) == nil and Process.whereis(server) == nil ->
+        Server.readiness(server) == nil and Process.whereis(server) == nil ->
           {:failed, :not_running, "add #{inspect(server)} to the children of a supervisor"}
 
         left(deadline) == 0 ->
@@ -74,9 +74,8 @@ defmodule Beamlink.Call do
   end
 
   defp attempt(server, call, timeout) do
-    case {Process.whereis(server), Server.calls(server)} do
-      {pid, :direct} when pid != nil -> direct(pid, Server.node(server), call, timeout)
-      {pid, :erpc} when pid != nil -> erpc(Server.node(server), call, timeout)
+    case {Process.whereis(server), Server.readiness(server)} do
+      {pid, :ready} when pid != nil -> direct(pid, Server.node(server), call, timeout)
       _ -> {:exit, {:shutdown, :not_started}}
     end
   end
@@ -141,16 +140,6 @@ defmodule Beamlink.Call do
     after
       0 -> :ok
     end
-  end
-
-  # For a program that was built with release 0.1.0.
-  defp erpc(node, {module, function, arguments}, timeout) do
-    {:return, :erpc.call(node, module, function, arguments, timeout)}
-  catch
-    :error, {:exception, reason, stack} -> {:error, reason, stack}
-    :error, {:erpc, :timeout} -> timed_out()
-    :error, {:erpc, reason} -> {:failed, :exited, "the call failed (#{inspect(reason)})"}
-    :exit, {_, reason} -> {:exit, reason}
   end
 
   defp timed_out, do: {:failed, :timeout, "no answer in time: increase its :timeout option"}

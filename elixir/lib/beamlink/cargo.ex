@@ -34,7 +34,7 @@ defmodule Beamlink.Cargo do
   Returns whether `build!/2` has work to do. It runs cargo, which alone knows all inputs, unless
   this VM has done so before and none of the files that cargo named has changed since.
   """
-  @spec stale?(fingerprint() | tuple()) :: boolean()
+  @spec stale?(fingerprint()) :: boolean()
   def stale?(%{module: module, options: options, stamps: stamps}) do
     case Inputs.unchanged(options) || cargo(options) do
       {:ok, built, true, _} ->
@@ -51,9 +51,6 @@ defmodule Beamlink.Cargo do
         true
     end
   end
-
-  # The module was compiled with an older beamlink.
-  def stale?(_), do: true
 
   defp program(options), do: "priv/native/#{options[:crate]}"
   defp directory(options), do: options[:path] || "native/#{options[:crate]}"

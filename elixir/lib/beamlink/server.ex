@@ -40,6 +40,7 @@ defmodule Beamlink.Server do
   @typedoc "Why the server did not start, or exited. It exits with `:normal` if a ready program ends with status 0."
   @type reason ::
           :not_alive
+          | :incompatible
           | {:no_distribution, term()}
           | {:not_executable, Path.t()}
           | {:not_ready, milliseconds :: non_neg_integer()}
@@ -78,12 +79,14 @@ defmodule Beamlink.Server do
   end
 
   @doc false
-  # Returns how the program is called: `false` while it is not ready, `nil` if it never ran.
-  @spec calls(atom()) :: :direct | :erpc | false | nil
-  def calls(name), do: :persistent_term.get({__MODULE__, name, :calls}, nil)
+  # Returns whether the program can be called, or `nil` if it never ran.
+  @spec readiness(atom()) :: :ready | :not_ready | nil
+  def readiness(name), do: :persistent_term.get({__MODULE__, name, :readiness}, nil)
 
   # The value is an atom, because replacing any other term makes the VM scan all processes.
-  defp set_calls(state, way), do: :persistent_term.put({__MODULE__, state.log.name, :calls}, way)
+  defp set_readiness(state, readiness) do
+    :persistent_term.put({__MODULE__, state.log.name, :readiness}, readiness)
+  end
 
   @doc "Returns the operating system's process id of the program."
   @spec os_pid(GenServer.server()) :: pos_integer()
@@ -97,8 +100,8 @@ defmodule Beamlink.Server do
     path = Options.path(options)
     if options.reload, do: Reloader.watch(options.name, path)
     # `ended` is set when the program's port closes.
-    state = %{node: nil, log: %Log{name: options.name}, program: nil, ended: nil, calls: :erpc}
-    set_calls(state, false)
+    state = %{node: nil, log: %Log{name: options.name}, program: nil, ended: nil, calls: nil}
+    set_readiness(state, :not_ready)
 
     with :ok <- if(System.find_executable(path), do: :ok, else: {:error, {:not_executable, path}}),
          :ok <- Distribution.ensure(options.distribution) do
@@ -127,14 +130,17 @@ defmodule Beamlink.Server do
 
   defp await_ready(%{ended: nil, program: %{port: port, watchdog: watchdog}} = state) do
     receive do
-      # A program that was built with release 0.1.0 does not send this.
-      {:beamlink_calls, 1} ->
-        await_ready(%{state | calls: :direct})
+      # The program names the version of its calls before it reports that it is ready.
+      {:beamlink_calls, version} ->
+        await_ready(%{state | calls: version})
+
+      :beamlink_ready when state.calls == 1 ->
+        Node.monitor(state.node, true)
+        set_readiness(state, :ready)
+        {:ok, state}
 
       :beamlink_ready ->
-        Node.monitor(state.node, true)
-        set_calls(state, state.calls)
-        {:ok, state}
+        give_up(state, :incompatible)
 
       {^port, event} ->
         await_ready(port_event(state, event))
@@ -203,7 +209,7 @@ defmodule Beamlink.Server do
 
   # Ends the program, and forwards its output until both ports are closed.
   defp finish(%{program: program} = state, order) do
-    set_calls(state, false)
+    set_readiness(state, :not_ready)
     Program.finish(program, order)
     Process.send_after(self(), :overdue, program.shutdown + @margin)
     {outcome, state} = drain(state, Enum.map([program.port, program.watchdog], &Port.monitor/1), :ended)
@@ -235,6 +241,12 @@ defmodule Beamlink.Server do
   end
 
   defp explain(:not_alive), do: "this VM is not a node: start it with --sname or --name"
+
+  defp explain(:incompatible) do
+    "the program's beamlink is too old or too new for this node: " <>
+      "use the release of mix.exs in Cargo.toml, and rebuild the program"
+  end
+
   defp explain({:no_distribution, {:name_in_use, user}}), do: OldName.explain(user)
   defp explain({:no_distribution, why}), do: "cannot become a node (#{inspect(why)}): use --sname"
   defp explain({:not_executable, path}), do: "#{path} is missing or not executable: check :program and :otp_app"

@@ -178,11 +178,6 @@ impl GossipSockets {
         std::mem::take(&mut self.errors)
     }
 
-    /// An alias for [`take_errors`](GossipSockets::take_errors).
-    pub fn take_deaf(&mut self) -> Vec<ListenError> {
-        self.take_errors()
-    }
-
     /// Waits for the next datagram. Returns `None` if no socket is open. This method is cancel
     /// safe.
     pub async fn next(&mut self) -> Option<Datagram> {

@@ -47,19 +47,6 @@ methods_of! { Node, NodeHandle, Observer => {
         let request = request(peer, module, function, arguments);
         Apply::new(Rpc::new(self.runtime(), request))
     }
-
-    /// The former way of [`Node::apply`].
-    #[deprecated = "use `apply`, which a `Visitor` has too, and which needs no `value`"]
-    pub fn rpc(
-        &self,
-        peer: &NodeName,
-        module: &str,
-        function: &str,
-        arguments: impl IntoArguments,
-    ) -> Rpc<'_> {
-        let request = request(peer, module, function, arguments);
-        Rpc::new(self.runtime(), request)
-    }
 } }
 
 methods_of! { Node, NodeHandle => {

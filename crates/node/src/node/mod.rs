@@ -48,8 +48,6 @@ pub use handle::NodeHandle;
 pub use observer::Observer;
 pub use parent_error::ParentError;
 pub use serve::serve;
-#[doc(hidden)]
-pub use servers::ServerBuilder as Starting;
 pub use servers::{MultiAnswer, ServerBuilder};
 pub use start_error::StartError;
 pub use unjoined::Unjoined;

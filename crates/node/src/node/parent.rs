@@ -124,8 +124,7 @@ impl Parent {
         let lost = async {
             announce_members(runtime).await;
             runtime.set_phase(Phase::Serving);
-            // Tell the parent which version of direct calls we serve, and then that we are ready. A
-            // parent from beamlink 0.1.0 ignores the first message.
+            // Tell the parent which version of direct calls we serve, and then that we are ready.
             let calls = Term::tuple([Term::atom(direct::NAME), Term::from(direct::VERSION)]);
             for message in [calls, Term::atom("beamlink_ready")] {
                 if node.send(&self.process, &message).await.is_err() {

@@ -117,20 +117,6 @@ methods_of! { Node, NodeHandle => {
         called
     }
 
-    /// The former name of [`Node::call_server`].
-    ///
-    /// # Errors
-    /// See [`CallError`].
-    #[deprecated = "use `call_server`, which a `Visitor` has too"]
-    pub async fn call<R: DeserializeOwned>(
-        &self,
-        server: impl Into<Item>,
-        request: &(impl Serialize + Sync),
-        timeout: Duration,
-    ) -> Result<R, CallError> {
-        self.call_server(server, request, timeout).await
-    }
-
     /// Logs why the peer of a failed call is not connected, if this node waits before it dials the peer again.
     async fn explain(&self, error: &CallError) {
         let CallError::NodeDown(node) = error else {

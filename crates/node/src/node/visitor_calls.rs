@@ -9,11 +9,11 @@ use super::apply::{Apply, request};
 use super::visitor::Visitor;
 use crate::NodeName;
 use crate::otp::IntoArguments;
-use crate::otp::erpc::{Request, Rpc, RpcError};
+use crate::otp::erpc::Rpc;
 use crate::otp::eval::{Eval, EvalError};
 use crate::otp::gen_server::{CallError, GenCast, call_typed};
 use crate::runtime::{Item, SendError};
-use crate::term::{Atom, Encode, Term, Typed};
+use crate::term::{Encode, Typed};
 use crate::throttle::log_throttled;
 
 /// A process of a visitor's peer. It converts from a registered name, from `(name, &node)`,
@@ -162,27 +162,5 @@ impl Visitor {
     pub fn eval_erlang(&self, source: &str) -> Eval<'_> {
         let eval = Eval::erlang(self.runtime(), self.peer(), source);
         eval.timeout(self.limit).reconnecting()
-    }
-
-    /// The former name of [`Visitor::apply`].
-    ///
-    /// # Errors
-    /// See [`RpcError`].
-    #[deprecated = "use `apply`, which a `Node` has too"]
-    pub async fn call<T: DeserializeOwned>(
-        &self,
-        module: &str,
-        function: &str,
-        arguments: impl IntoArguments,
-    ) -> Result<T, RpcError> {
-        self.apply(module, function, arguments).await
-    }
-
-    /// The former way of [`Visitor::apply`].
-    #[deprecated = "use `apply`, which a `Node` has too"]
-    pub fn rpc(&self, module: &Atom, function: &Atom, arguments: Vec<Term>) -> Rpc<'_> {
-        let request = Request::new(self.peer(), module, function, arguments);
-        let rpc = Rpc::new(self.runtime(), Ok(request));
-        rpc.timeout(self.limit).reconnecting()
     }
 }

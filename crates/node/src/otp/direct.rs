@@ -6,7 +6,7 @@
 //! # The messages (version 1)
 //!
 //! A supervised program registers `beamlink_calls`, and sends `{beamlink_calls, 1}` to its
-//! `Beamlink.Server` before `beamlink_ready`. Without that message, Elixir uses `erpc`.
+//! `Beamlink.Server` before `beamlink_ready`. Without that message, the server refuses the program.
 //!
 //! - A call is `{Caller, Alias, Milliseconds | infinity, Module, Function, Arguments}`, sent to
 //!   that name.

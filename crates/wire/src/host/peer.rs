@@ -29,14 +29,6 @@ pub struct Peer {
 }
 
 impl Peer {
-    /// Returns the same node at `port`, unless it was given with a port of its own.
-    pub fn or_at(self, port: Option<u16>) -> Peer {
-        Peer {
-            port: self.port.or(port),
-            ..self
-        }
-    }
-
     /// Returns how closely the name of the answering node must match. In `name@host`, the host is
     /// only the address to dial, so the node may have any host in its name. In `name@host=address`,
     /// the host must match apart from its domain, unless it is loopback.

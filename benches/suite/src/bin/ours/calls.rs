@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use beamlink::NodeName;
-use beamlink::otp::gen_server::{self, CallError, Context, From, GenServer};
+use beamlink::otp::gen_server::{self, CallError, Context, GenServer, ReplyTo};
 use beamlink::runtime::Runtime;
 use beamlink::term::{Atom, Term};
 
@@ -25,7 +25,7 @@ impl GenServer for Echo {
     async fn handle_call(
         &mut self,
         request: Term,
-        _: From<Term>,
+        _: ReplyTo<Term>,
         _: &mut Context<'_, Self>,
     ) -> gen_server::Answer<Term> {
         gen_server::Answer::Reply(request)

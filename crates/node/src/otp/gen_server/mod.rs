@@ -24,8 +24,6 @@ pub use from_fn::from_fn;
 pub(crate) use message::sent;
 pub use message::{Call, Message};
 pub use serve::start;
-#[doc(hidden)]
-pub use server::ReplyTo as From;
 pub use server::{Answer, Context, GenServer, Info, ReplyTo, ServerOptions, StartError};
 pub(crate) use service::{Asked, answer_system, next, next_sized};
 pub(crate) use sys::{Effect, System, asks_for_state, tell_state};

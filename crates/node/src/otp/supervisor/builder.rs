@@ -5,12 +5,11 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 
 use super::children::Children;
-use super::error::ChildError;
+use super::error::{ChildError, SupervisorError};
 use super::handle::SupervisorHandle;
 use super::running::{Orders, Running};
 use super::spec::ChildSpec;
 use super::strategy::{AutoShutdown, Intensity, Strategy};
-use crate::log;
 use crate::runtime::{Exit, Process, ProcessHandle, Runtime, SpawnOptions};
 use crate::term::{Atom, Pid, Term};
 
@@ -95,7 +94,7 @@ impl Supervisor {
     /// error and exits with the reason `shutdown`.
     ///
     /// # Errors
-    /// Fails if a child does not start, or if the name is taken.
+    /// Fails if a child does not start, if two children have the same id, or if the name is taken.
     pub async fn start(self, runtime: &Runtime) -> Result<ProcessHandle, ChildError> {
         Ok(self.launch(runtime).await?.0)
     }
@@ -103,7 +102,7 @@ impl Supervisor {
     /// Like [`Supervisor::start`], but returns a handle that can also start and stop children.
     ///
     /// # Errors
-    /// Fails if a child does not start, or if the name is taken.
+    /// Fails if a child does not start, if two children have the same id, or if the name is taken.
     pub async fn start_handle(self, runtime: &Runtime) -> Result<SupervisorHandle, ChildError> {
         let (process, orders) = self.launch(runtime).await?;
         Ok(SupervisorHandle::new(process, orders))
@@ -169,18 +168,15 @@ impl Supervisor {
         let mut children = Children::new(self.strategy, self.auto_shutdown, intensity);
         for spec in self.children {
             let child = spec.id.clone();
-            // Only warn of a duplicate id, although OTP refuses it. beamlink 0.1.0 accepted
-            // duplicates, and programs that have them must still start.
-            if children.get(&(&child).into()).is_ok() {
-                log!(
-                    warn,
-                    child = child.as_str(),
-                    "two children have this id: rename one"
-                );
-            }
-            children.add(spec).map_err(|error| ChildError {
-                child,
-                reason: error.reason(),
+            children.add(spec).map_err(|error| {
+                let reason = match error {
+                    SupervisorError::AlreadyPresent => Term::tuple([
+                        Term::atom("duplicate_child_name"),
+                        Term::Atom(child.clone()),
+                    ]),
+                    error => error.reason(),
+                };
+                ChildError { child, reason }
             })?;
         }
         let mut running = Running::new(process, self.parent, children);

@@ -1,7 +1,7 @@
 //! The children of a supervisor, and what is to be done about them: a state machine without processes or a clock. It decides as
 //! `lib/stdlib/src/supervisor.erl` does.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use foldhash::HashMap;
@@ -127,8 +127,7 @@ pub(super) struct Children {
     auto_shutdown: AutoShutdown,
     intensity: Intensity,
     entries: BTreeMap<Key, Entry>,
-    /// Several children may have the same id: only [`Children::add_new`] refuses that.
-    ids: BTreeSet<(Atom, Key)>,
+    ids: HashMap<Atom, Key>,
     pids: HashMap<Pid, Key>,
     next: Key,
     steps: VecDeque<Step>,
@@ -145,7 +144,7 @@ impl Children {
             auto_shutdown,
             intensity,
             entries: BTreeMap::new(),
-            ids: BTreeSet::new(),
+            ids: HashMap::default(),
             pids: HashMap::default(),
             next: 0,
             steps: VecDeque::new(),
@@ -160,8 +159,16 @@ impl Children {
         self.strategy == Strategy::SimpleOneForOne
     }
 
-    /// Adds a child that is to be started at once.
+    /// Adds a child that is to be started at once, if its id is new.
     pub(super) fn add(&mut self, spec: ChildSpec) -> Result<Key, SupervisorError> {
+        let known = self.ids.get(&spec.id).and_then(|key| self.entries.get(key));
+        match known.map(|entry| &entry.state) {
+            None => {}
+            Some(ChildState::Running(pid)) => {
+                return Err(SupervisorError::AlreadyStarted(pid.clone()));
+            }
+            Some(_) => return Err(SupervisorError::AlreadyPresent),
+        }
         if spec.significant
             && (spec.restart == Restart::Permanent || self.auto_shutdown == AutoShutdown::Never)
         {
@@ -170,7 +177,7 @@ impl Children {
         let key = self.next;
         self.next += 1;
         if !self.is_simple() {
-            self.ids.insert((spec.id.clone(), key));
+            self.ids.insert(spec.id.clone(), key);
         }
         let state = ChildState::Ended;
         self.entries.insert(key, Entry { spec, state });
@@ -178,27 +185,10 @@ impl Children {
         Ok(key)
     }
 
-    /// Adds a child as [`Children::add`] does, if its id is new.
-    pub(super) fn add_new(&mut self, spec: ChildSpec) -> Result<Key, SupervisorError> {
-        let known = self.by_id(&spec.id).and_then(|key| self.entries.get(&key));
-        match known.map(|entry| &entry.state) {
-            None => self.add(spec),
-            Some(ChildState::Running(pid)) => Err(SupervisorError::AlreadyStarted(pid.clone())),
-            Some(_) => Err(SupervisorError::AlreadyPresent),
-        }
-    }
-
-    fn by_id(&self, id: &Atom) -> Option<Key> {
-        let mut from = self.ids.range((id.clone(), 0)..);
-        from.next()
-            .filter(|(found, _)| found == id)
-            .map(|(_, key)| *key)
-    }
-
     fn find(&self, child: &ChildRef) -> Result<Key, SupervisorError> {
         let found = match child {
             ChildRef::Id(_) if self.is_simple() => return Err(SupervisorError::SimpleOneForOne),
-            ChildRef::Id(id) => self.by_id(id),
+            ChildRef::Id(id) => self.ids.get(id).copied(),
             ChildRef::Pid(pid) => self.pids.get(pid).copied(),
         };
         found.ok_or(SupervisorError::NotFound)
@@ -270,7 +260,7 @@ impl Children {
 
     pub(super) fn forget(&mut self, key: Key) {
         if let Some(entry) = self.entries.remove(&key) {
-            self.ids.remove(&(entry.spec.id, key));
+            self.ids.remove(&entry.spec.id);
         }
     }
 

@@ -292,7 +292,7 @@ impl Running {
     }
 
     pub(super) async fn start_child(&mut self, spec: ChildSpec) -> Result<Pid, SupervisorError> {
-        let key = self.children.add_new(spec)?;
+        let key = self.children.add(spec)?;
         let started = self.started(key).await;
         if started.is_err() {
             self.children.forget(key);

@@ -6,7 +6,6 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
-use tokio::net::TcpStream;
 use tokio::sync::mpsc::UnboundedReceiver;
 
 use super::challenges::Challenges;
@@ -62,21 +61,6 @@ impl Runtime {
     ) -> Result<(Runtime, UnboundedReceiver<PeerEvent>), DialError> {
         let route = settings.route(peer, address);
         Runtime::visit_by(&route, route.open().await?, &settings.host, None).await
-    }
-
-    /// Like [`Runtime::visit`], but uses `stream`, which is already connected to `peer` at
-    /// `address`.
-    ///
-    /// # Errors
-    /// Returns a [`DialError`] if the handshake fails, or if a retry cannot connect to `address`.
-    pub async fn visit_over(
-        stream: TcpStream,
-        address: SocketAddr,
-        peer: &NodeName,
-        settings: &VisitSettings,
-    ) -> Result<(Runtime, UnboundedReceiver<PeerEvent>), DialError> {
-        let route = settings.route(peer, PeerAddress::Unknown);
-        Runtime::visit_by(&route, (stream.into(), address), &settings.host, None).await
     }
 
     /// Visits `peer` while this runtime accepts connections. The visit answers no challenge of this runtime. Otherwise the peer
