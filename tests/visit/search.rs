@@ -95,6 +95,13 @@ fn the_node_of_this_host_is_taken_only_if_it_is_in_the_cluster_of_the_peers() {
             assert!(!said.stdout.contains("orders"), "{said:?}");
         }
 
+        // These once passed for the node of this host, and never asked the peer.
+        for line in ["doctor --only nodes", "validate --expect 1"] {
+            let said = Said::of(&command(ground, line, &peer).output().unwrap());
+            assert!(said.stdout.contains("far@localhost"), "{said:?}");
+            assert!(!said.stdout.contains("app@localhost"), "{said:?}");
+            expect(&mut command(ground, line, "b@localhost"), 1, "b@localhost");
+        }
         for line in ["nodes", "remote"] {
             expect(
                 &mut command(ground, line, "b@localhost"),

@@ -74,11 +74,11 @@ impl Examine {
         if sections.is_empty() {
             return Err(SettingsError::NotThroughVia);
         }
-        let only = [".".to_owned()];
-        let nodes = if nodes.is_empty() && via.is_some() {
-            &only
-        } else {
-            nodes
+        let nodes = match (nodes, &via) {
+            ([], Some(_)) => vec![".".to_owned()],
+            // Begin with any given peers, because the nodes of this host may be of another cluster.
+            ([], None) => from.peers()?.iter().map(Peer::to_string).collect(),
+            _ => nodes.to_vec(),
         };
         // Go through the nodes in reverse. Missing settings are copied from the node of the last
         // call to `plan`, and that must be the first node that the user has named.
