@@ -18,7 +18,7 @@ const RETRY: Duration = Duration::from_millis(10);
 
 /// The pipe of stdout. Dropping it restores its capacity, because other programs may share it.
 pub(super) struct Pipe {
-    /// It only reports readiness, so it can stay in the blocking mode that stdout shares.
+    /// A duplicate of stdout. We only poll it and never write to it, so it can stay blocking.
     end: Sender,
     /// The original capacity in bytes.
     capacity: usize,
@@ -35,8 +35,9 @@ impl Pipe {
         Ok(Some(Pipe { end, capacity }))
     }
 
-    /// Returns whether the pipe is known to be open for reading.
+    /// Returns whether a process still has the pipe open for reading.
     pub(super) fn has_reader(&self) -> bool {
+        // Ask for no event, because `poll` always reports the error of a pipe without a reader.
         let mut ends = [PollFd::new(&self.end, PollFlags::empty())];
         poll(&mut ends, Some(&Timespec::default())) == Ok(0)
     }

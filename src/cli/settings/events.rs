@@ -14,8 +14,8 @@ pub(crate) struct Events {
     /// The visit to the node that is given, or else to `ex_esdb` on this host.
     pub(crate) visit: Visit,
     pub(crate) store: Option<String>,
-    /// Is set if no node is given: the search, and the settings that its nodes share. An error
-    /// counts only if `ex_esdb` on this host is not used.
+    /// The search and the settings for the nodes that it finds, or `None` if a node is given. An
+    /// error is reported only if `ex_esdb` on this host is not used.
     pub(crate) search: Option<Result<(Search, Visit), SettingsError>>,
 }
 

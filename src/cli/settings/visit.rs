@@ -80,8 +80,8 @@ pub(crate) struct Visit {
     pub(crate) command_flags: String,
     /// Whether the user has left the choice of the node to us.
     pub(crate) is_found: bool,
-    /// If there are any, the node must be one of these, or be connected to one. They are set only
-    /// while the command chooses its node.
+    /// The peers of the settings, while the command chooses its node. Unless the list is empty, the
+    /// node must be one of them, or be connected to one.
     pub(crate) peers: Vec<Peer>,
     /// Whether the command runs the user's code, sends a message or writes to a store.
     pub(crate) acts: bool,
@@ -112,8 +112,8 @@ impl Visit {
         }
     }
 
-    /// Returns the settings for a node that has been chosen. They still lead to it after a restart,
-    /// when it may not be connected to a peer yet.
+    /// Returns these settings without `peers`, for a node that has been chosen. A later dial must
+    /// not check the peers again, because a node that has restarted may not have met them yet.
     pub(crate) fn settled(&self) -> Visit {
         Visit {
             peers: Vec::new(),

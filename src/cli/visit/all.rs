@@ -94,6 +94,8 @@ async fn run_on_all(command: impl ForAll, start: &Start) -> Result<Answer, Failu
             false => (settings, Way::Listed(first.clone())),
         }
     });
+    // Start the first node's visit last, so that its code runs after the others have sent it their
+    // questions.
     let mut ways: Vec<_> = others.collect();
     ways.push((own, Way::First(first)));
     let mut visits: FuturesUnordered<_> = ways
@@ -151,11 +153,11 @@ async fn list(
 
 /// How a visit gets its connection.
 enum Way {
-    /// It is that to the first node.
+    /// The visit uses the open connection to the first node.
     First(Rc<Visitor>),
-    /// It dials the name, which cannot lead to a namesake.
+    /// The visit dials the listed name without a check, because it cannot lead to a namesake.
     Name,
-    /// It dials a node, and has this first node confirm it.
+    /// The visit dials the listed node, and asks the first node whether it has reached that one.
     Listed(Rc<Visitor>),
 }
 

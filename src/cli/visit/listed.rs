@@ -34,7 +34,7 @@ type Offset = Option<i64>;
 
 /// Why there is no connection to a listed node.
 pub(super) enum Missed {
-    /// No node has answered by these settings.
+    /// No node has answered. The settings are those of the last dial.
     Absent(Box<Visit>, Failure),
     /// Another node has answered, or it is unknown whether the right one has.
     Unproven(Failure),
@@ -46,8 +46,8 @@ impl From<Failure> for Missed {
     }
 }
 
-/// Returns whether names mean here what they mean to `first`, because it runs on this host, or at
-/// the far end of `--via`. A given port proves nothing of that, because it may be forwarded.
+/// Returns whether a name leads us to the same node as it leads `first`. That holds if `first` runs
+/// on this host or at the far end of `--via`, but not at a given port, which may be forwarded.
 pub(super) fn shares_names(first: &Visitor, settings: &Visit) -> bool {
     let plan = settings.plan.as_ref();
     let is_local = plan.is_some_and(|plan| plan.local.is_some());
@@ -69,7 +69,8 @@ pub(super) async fn connect(
     // Use only 3/4 of `--timeout`, so that the error can say which node was silent.
     let limit = settings.timeout.map_or(PATIENCE, |limit| limit * 3 / 4);
     let (node, listed) = (&settings.route.node, SetOnce::new());
-    // Ask at once, because the command also runs on the first node meanwhile, and may stop it.
+    // Ask the first node during the dial, and not after it. The user's code runs there meanwhile,
+    // and may stop that node.
     let asking = async {
         // `set` cannot fail, because nothing else sets the value.
         let _ = listed.set(offset_through(first, node, limit).await);

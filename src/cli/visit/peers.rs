@@ -36,7 +36,7 @@ pub(super) async fn check(visitor: &Visitor, settings: &Visit) -> Result<(), Fai
 /// another address, or at a port that may be forwarded: a local copy can have the same names.
 fn is_named(peer: &Peer, node: &NodeName) -> bool {
     let may_be_forwarded = peer.port.is_some() && is_loopback(peer.node.host());
-    // Only the peer may lack the domain: our `db1` need not be `db1.staging`.
+    // Let only the peer lack the domain, because a local `db1` need not be the peer `db1.staging`.
     let is_as_specific = node.host().len() >= peer.node.host().len();
     let is_direct = peer.host.is_none() && !may_be_forwarded;
     is_direct && is_as_specific && NameMatch::Fitting.allows(&peer.node, node)

@@ -56,8 +56,8 @@ pub(crate) struct Printed {
 }
 
 impl Printed {
-    /// Returns the function that keeps the output, if the answer is to have it. It takes text,
-    /// because neither JSON nor labelled lines can hold other bytes.
+    /// Returns the function that buffers the output for `--json` and `--all`, or `None` without
+    /// them. It takes text, because neither JSON nor labelled lines can hold other bytes.
     pub(super) fn keep(&self, settings: &Visit) -> Option<impl FnMut(&str) + Send + use<>> {
         if !settings.json && settings.label.is_none() {
             return None;

@@ -12,7 +12,7 @@ use crate::cluster::exesdb::store::{Side, listed};
 pub(super) enum OtherSide {
     /// These nodes run another side, which is not known to be empty.
     Split(Vec<NodeName>),
-    /// The same holds for these nodes, but all of them have just started.
+    /// These nodes run such a side, too, but all of them have just started.
     Starting(Vec<NodeName>),
     /// These nodes do not answer, and are not members of the exported side.
     Silent(Vec<NodeName>),
@@ -21,8 +21,8 @@ pub(super) enum OtherSide {
 }
 
 impl OtherSide {
-    /// Judges the `survey` that followed an export, and the `health` that it shows. `used` is the
-    /// exported side as the survey before has found it.
+    /// Returns why an export may lack events, or `None` if it is complete. `survey` was taken after
+    /// the export, and `health` is its result. `used` is the exported side in the previous survey.
     pub(super) fn find(used: Option<&Side>, survey: &Survey, health: &Health) -> Option<OtherSide> {
         let leader = used.and_then(|side| side.leader.as_ref());
         let has_leader = |side: &&Side| leader.is_some_and(|node| side.nodes.contains(node));

@@ -49,7 +49,8 @@ impl Encoding {
         })
     }
 
-    /// Returns the encoding in which a request in this encoding reads the bytes of `device`.
+    /// Returns how to decode the bytes of `device` for a request in this encoding. A request in
+    /// Latin-1 gets them unchanged.
     pub fn on(self, device: Encoding) -> Encoding {
         match self {
             Encoding::Unicode => device,
@@ -91,7 +92,7 @@ impl Encoding {
     }
 }
 
-/// Returns the reply to a request for text that has met invalid bytes. It is that of a UTF-8 file.
+/// Returns the error for a text request that meets invalid bytes, as OTP does for a UTF-8 file.
 pub fn invalid_unicode() -> Term {
     Term::tuple([Term::atom("error"), Term::atom("invalid_unicode")])
 }

@@ -23,7 +23,7 @@ pub(in crate::survey) async fn ask(
     }
 }
 
-/// Asks the `nodes` again while it is open whether their logs are stalled. That takes up to 5 s.
+/// Asks the `nodes` again until each log has moved or counts as stalled. That takes up to 5 s.
 pub(in crate::survey) async fn decide(nodes: Vec<(Peer<'_>, &mut Services)>) {
     let decisions = nodes.into_iter().map(|(peer, services)| async move {
         if let Ok(watch) = services.logs.clone() {

@@ -1,6 +1,6 @@
 //! Finds the replicas whose log is no longer written to the disk, without a write of our own.
 //!
-//! ra's `commit_index` is no sign of that, because it also stands still without a quorum.
+//! It ignores ra's `commit_index`, because that also stops advancing without a quorum.
 
 use std::time::Duration;
 
