@@ -13,6 +13,7 @@ mod otel;
 use beamlink_wire::{encoding, lock};
 
 fn main() -> std::process::ExitCode {
+    memory::refuse_huge_pages();
     memory::save_address_space();
     cli::run()
 }

@@ -8,7 +8,7 @@ use rustix::process::{Resource, getrlimit};
 
 #[cfg(all(feature = "jemalloc", target_os = "linux", target_env = "gnu"))]
 mod allocator {
-    use tikv_jemalloc_ctl::background_thread;
+    use tikv_jemalloc_ctl::{background_thread, max_background_threads};
     use tikv_jemallocator::Jemalloc;
 
     #[global_allocator]
@@ -17,7 +17,10 @@ mod allocator {
     pub(super) fn release_in_background() {
         // Start jemalloc's background thread. Without it, jemalloc returns unused memory to the
         // system only while the program allocates other memory.
-        if let Err(error) = background_thread::write(true) {
+        // Allow only one such thread. If jemalloc cannot start a further one, it tries again
+        // without a pause, and writes a line to stderr each time.
+        let started = max_background_threads::write(1).and(background_thread::write(true));
+        if let Err(error) = started {
             tracing::debug!(%error, "unused memory will be released late");
         }
     }
@@ -36,6 +39,14 @@ pub(crate) fn release_in_background() {
 pub(crate) fn release_at_once() {
     #[cfg(all(feature = "jemalloc", target_os = "linux", target_env = "gnu"))]
     restart_with("_RJEM_MALLOC_CONF", "dirty_decay_ms:0");
+}
+
+/// Turns transparent huge pages off for this process and its children. Where the kernel uses them
+/// unasked, the stack and the arena of each thread would take 2 MiB each.
+pub(crate) fn refuse_huge_pages() {
+    // Ignore the error of a sandbox that forbids the call. The command then only needs more memory.
+    #[cfg(target_os = "linux")]
+    let _ = nix::sys::prctl::set_thp_disable(true);
 }
 
 /// Keeps glibc from reserving 64 MiB for each thread if the address space has a limit. It does so

@@ -1,8 +1,6 @@
 //! `beamlink epmd`: an EPMD and nothing else.
 
 use beamlink::epmd::{EpmdServer, ServeError, ServerSettings};
-use beamlink_node::block_on;
-use tokio::runtime::Builder;
 
 use super::exit::Exit;
 use super::log::Scribe;
@@ -10,6 +8,7 @@ use super::output::{LogFormat, start_log_with};
 use super::service;
 use super::settings::{ServeEpmd, ServeFlags, Surroundings};
 use super::signals::Signals;
+use super::threads::on_workers;
 use super::visit::{Failure, tell};
 
 /// Serve as the EPMD of this host until SIGTERM, SIGINT or `epmd -kill`
@@ -34,7 +33,7 @@ pub(crate) fn run(args: &EpmdArgs) -> Exit {
         addresses: settings.addresses,
         ..ServerSettings::default()
     });
-    match block_on(&mut Builder::new_multi_thread(), serving) {
+    match on_workers(serving) {
         Err(error) => tell(Err(Failure::new(Exit::NotStarted, error)), false),
         Ok(Ok(signal)) => {
             tracing::info!("{signal}: shutting down");

@@ -11,10 +11,9 @@ use beamlink::Node;
 use beamlink::cluster::Event;
 use beamlink::epmd::{EpmdError, RegisterError};
 use beamlink::node::{StartError, Unjoined};
-use beamlink_node::block_on;
 use beamlink_node::cluster::notice::Notice;
+use beamlink_node::on_thread;
 use beamlink_node::settings::own_name;
-use tokio::runtime::Builder;
 
 use super::exit::Exit;
 use super::export::Exports;
@@ -24,7 +23,7 @@ use super::reload::Reload;
 use super::settings::{Flags, Settings};
 use super::signals::{Hangup, Signals};
 use super::visit::{Failure, tell};
-use super::{console, foreign, service};
+use super::{console, foreign, service, threads};
 use crate::http::{HttpServer, Limits, View};
 
 /// Why a node stops.
@@ -55,11 +54,8 @@ pub(crate) fn run(settings: Settings, flags: &Flags) -> Exit {
     for warning in &settings.warnings {
         tracing::warn!("{warning}");
     }
-    block_on(
-        &mut Builder::new_multi_thread(),
-        join(settings, flags, exports),
-    )
-    .unwrap_or_else(|error| not_started(&error, Exit::NotStarted))
+    threads::on_workers(join(settings, flags, exports))
+        .unwrap_or_else(|error| not_started(&error, Exit::NotStarted))
 }
 
 /// Starts the node, lets it join, and stops it. Repeats that if the node needs another name.
@@ -254,10 +250,11 @@ async fn print(notice: &Notice, settings: &Settings) -> io::Result<()> {
         return Ok(());
     }
     let line = foreign::json(notice)? + "\n";
-    // Print on a blocking thread, because the write blocks if nobody reads stdout, and signals must
-    // still be handled meanwhile.
-    let printed = tokio::task::spawn_blocking(move || console::try_print(&line));
-    printed.await.unwrap_or(Ok(()))
+    // Print on another thread, because the write blocks if nobody reads stdout, and signals must
+    // still be handled meanwhile. If no thread can start, blocking is better than a lost event.
+    let copy = line.clone();
+    let printed = on_thread(move || console::try_print(&copy)).await;
+    printed.unwrap_or_else(|_| console::try_print(&line))
 }
 
 async fn until(moment: Option<Instant>) {

@@ -30,6 +30,7 @@ mod signals;
 mod stdio;
 mod term;
 mod terminal;
+mod threads;
 mod time;
 mod top;
 mod trace;
@@ -136,6 +137,7 @@ struct JoinArgs {
 
 /// Runs the command that the arguments name.
 pub(crate) fn run() -> ExitCode {
+    threads::exit_if_refused();
     signals::exit_at_signals_as_process_1();
     let words = settings::with_dashed_secrets(std::env::args_os());
     let parser = Cli::command();

@@ -80,7 +80,7 @@ impl<'a> Reload<'a> {
             // Read the settings on a blocking thread, so that the node's main loop continues.
             // Reading can hang, because a file may be a pipe, or on a network drive that does not
             // answer.
-            let read = tokio::task::spawn_blocking(move || {
+            let read = beamlink_node::on_thread(move || {
                 Settings::resolve(&flags, &Surroundings::of_this_process())
             });
             let read = match read.await {
@@ -92,7 +92,7 @@ impl<'a> Reload<'a> {
                 }
                 Ok(Ok(settings)) => Ok((Secrets::of(&settings), settings.node.tls)),
                 Ok(Err(error)) => Err(error.to_string()),
-                Err(panicked) => Err(panicked.to_string()),
+                Err(error) => Err(error.to_string()),
             };
             let (read, tls) = match read {
                 Ok(read) => read,

@@ -25,7 +25,19 @@ impl Join {
     }
 
     fn start_with(name: &str, port: u16, words: &[&str], variables: &[(&str, &str)]) -> Join {
-        let mut child = Command::new(env!("CARGO_BIN_EXE_beamlink"))
+        let command = Command::new(env!("CARGO_BIN_EXE_beamlink"));
+        Join::start_by(command, name, port, words, variables)
+    }
+
+    /// `command` runs beamlink with the arguments that are added to it.
+    pub(crate) fn start_by(
+        mut command: Command,
+        name: &str,
+        port: u16,
+        words: &[&str],
+        variables: &[(&str, &str)],
+    ) -> Join {
+        let mut child = command
             .args(["join", "--json", "--epmd", "none", "--name", name])
             .args(["--dist-port", &port.to_string()])
             .args(words)
@@ -75,6 +87,10 @@ impl Join {
                 Err(RecvTimeoutError::Disconnected) => panic!("it left"),
             }
         }
+    }
+
+    pub(crate) fn os_pid(&self) -> u32 {
+        self.child.id()
     }
 
     pub(crate) fn signal(&self, signal: &str) {

@@ -9,6 +9,8 @@ mod files;
 mod http;
 mod join;
 #[cfg(target_os = "linux")]
+mod threads;
+#[cfg(target_os = "linux")]
 mod top;
 mod unwritten;
 mod visit;

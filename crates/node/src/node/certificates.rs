@@ -1,10 +1,9 @@
 //! Loads renewed certificates. An issuer such as cert-manager replaces the files, and sends no
 //! signal.
 
-use std::thread;
 use std::time::Duration;
 
-use tokio::sync::{oneshot, watch};
+use tokio::sync::watch;
 use tokio::time::sleep;
 
 use crate::runtime::Runtime;
@@ -57,10 +56,7 @@ async fn reload_regularly(tls: &Tls, runtime: &Runtime) {
 
 /// Runs [`Tls::reload_if_changed`] on a new thread. Returns `None` if no thread can be started.
 async fn reload_if_changed(tls: Tls) -> Option<Result<bool, TlsFileError>> {
-    let (sender, result) = oneshot::channel();
     // Avoid `spawn_blocking`. tokio waits for such threads at its shutdown, so a network drive that
     // does not answer would keep the program from exiting.
-    let reload = move || drop(sender.send(tls.reload_if_changed()));
-    thread::Builder::new().spawn(reload).ok()?;
-    result.await.ok()
+    crate::on_thread(move || tls.reload_if_changed()).await.ok()
 }

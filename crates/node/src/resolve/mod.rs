@@ -17,11 +17,13 @@ pub mod literal;
 
 use std::fs;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs as _};
 use std::sync::LazyLock;
 
 use futures_util::future::BoxFuture;
+use tokio::sync::Semaphore;
 
+use crate::on_thread;
 use files::Sources;
 pub use here::is_here;
 pub(crate) use here::own_address;
@@ -49,7 +51,7 @@ fn has_shared_library(maps: &str) -> bool {
 /// Returns the addresses of `host`, a name or an address, each with `port`.
 ///
 /// # Errors
-/// Fails if the name is unknown, or if the name servers do not answer.
+/// Fails if the name is unknown, if the name servers do not answer, or if no thread can start.
 pub fn lookup_host(host: &str, port: u16) -> BoxFuture<'_, io::Result<Vec<SocketAddr>>> {
     Box::pin(async move {
         match host.parse() {
@@ -60,19 +62,34 @@ pub fn lookup_host(host: &str, port: u16) -> BoxFuture<'_, io::Result<Vec<Socket
     })
 }
 
+/// Runs a part of a look-up that may block. A look-up outlives its caller's timeout, so the number
+/// of threads has the same limit as in tokio's pool.
+async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> io::Result<T> {
+    static THREADS: Semaphore = Semaphore::const_new(512);
+    let permit = THREADS.acquire().await;
+    on_thread(move || {
+        let _permit = permit;
+        work()
+    })
+    .await
+}
+
 #[expect(
     clippy::disallowed_methods,
     reason = "the callers rule out NSS modules"
 )]
 async fn by_system(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
-    Ok(tokio::net::lookup_host((host, port)).await?.collect())
+    let address = (host.to_owned(), port);
+    Ok(blocking(move || address.to_socket_addrs())
+        .await??
+        .collect())
 }
 
 async fn without_nss(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     if let Some(address) = literal::parse(host, port, interface_index) {
         return Ok(vec![address]);
     }
-    let read = tokio::task::spawn_blocking(|| {
+    let read = blocking(|| {
         let text = |path| String::from_utf8_lossy(&fs::read(path).unwrap_or_default()).into_owned();
         (text("/etc/hosts"), text("/etc/nsswitch.conf"))
     });

@@ -226,7 +226,7 @@ impl Route {
         };
         let ip = host.parse().unwrap_or(Ipv4Addr::UNSPECIFIED.into());
         let (name, host) = (peer.name().to_owned(), host.to_owned());
-        let opening = tokio::task::spawn_blocking(move || {
+        let opening = crate::on_thread(move || {
             let (socket, port) = match address {
                 PeerAddress::Epmd(_) => via.connect_to_node(&name, &host, port)?,
                 _ => (via.connect(&host, port)?, port),
@@ -246,7 +246,10 @@ impl Route {
         match opening.await {
             Ok(Ok((socket, port))) => self.over(socket, SocketAddr::new(ip, port)).await,
             Ok(Err(error)) => Err(DialError::Via { peer, error }),
-            Err(_) => Err(DialError::Stopped { peer }),
+            Err(error) => {
+                let error = ViaError::Failed(error.to_string());
+                Err(DialError::Via { peer, error })
+            }
         }
     }
 }
