@@ -1,22 +1,21 @@
 //! `beamlink health`: a health check for containers, which need no shell and no curl for it.
 
 use std::borrow::Cow;
-use std::net::SocketAddr;
 use std::time::Duration;
 
+use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use super::exit::Exit;
-use super::http_get;
-use super::settings::http_address;
+use super::http_get::{self, Answer};
 use super::time::time;
-use super::{console, foreign};
+use super::{console, foreign, own_server};
 
 /// Check the health endpoint of `join --http`; exit with 0 for HTTP 200, else 1
 #[derive(clap::Args)]
 pub(crate) struct HealthArgs {
-    /// URL to check; without a path, /health is checked [default: the address of BEAMLINK_HTTP,
-    /// else http://127.0.0.1:4000]
+    /// URL to check; without a path, /health is checked [default: the beamlink at BEAMLINK_HTTP,
+    /// else at port 4364 or 4000 of 127.0.0.1]
     url: Option<String>,
     /// Time limit for the response
     #[arg(long, value_name = "TIME", default_value = "3", value_parser = time)]
@@ -26,15 +25,23 @@ pub(crate) struct HealthArgs {
     quiet: bool,
 }
 
+/// The fields that tell beamlink's `/health` from that of another program.
+#[derive(Deserialize)]
+#[expect(dead_code, reason = "only their presence counts")]
+struct OwnHealth {
+    node: String,
+    alive: bool,
+    ready: bool,
+    peers: usize,
+    registered: bool,
+}
+
 pub(crate) fn run(args: &HealthArgs) -> Exit {
-    let url = args.url.clone().unwrap_or_else(|| own(""));
-    let url = match http_get::split(&url) {
-        // If the URL has no path, check `/health`. The page at `/` is no use for that, because it
-        // is served whatever the state of the node is.
-        Some((_, _, "/")) => format!("{}/health", url.trim_end_matches('/')),
-        _ => url,
+    let answer = match &args.url {
+        Some(url) => ask(url, args.timeout),
+        None => own_server::get::<OwnHealth>("/health", args.timeout).map(|found| found.answer),
     };
-    match http_get::get_blocking(&url, args.timeout) {
+    match answer {
         Ok(answer) => {
             if !args.quiet {
                 console::print(&format!("{}\n", shown(answer.body.trim_end())));
@@ -53,6 +60,16 @@ pub(crate) fn run(args: &HealthArgs) -> Exit {
     }
 }
 
+fn ask(url: &str, limit: Duration) -> Result<Answer, String> {
+    let url = match http_get::split(url) {
+        // If the URL has no path, check `/health`. The page at `/` is no use for that, because it
+        // is served whatever the state of the node is.
+        Some((_, _, "/")) => format!("{}/health", url.trim_end_matches('/')),
+        _ => url.to_owned(),
+    };
+    http_get::get_blocking(&url, limit).map_err(|error| error.to_string())
+}
+
 /// The answer of a server; programs read the same value from it if it is JSON.
 fn shown(body: &str) -> Cow<'_, str> {
     match serde_json::from_str::<IgnoredAny>(body) {
@@ -61,20 +78,6 @@ fn shown(body: &str) -> Cow<'_, str> {
         Ok(_) => foreign::safe_json(&body.replace('\r', "")).into(),
         Err(_) => body.into(),
     }
-}
-
-/// `path` on the server of the node that this environment describes.
-pub(super) fn own(path: &str) -> String {
-    let given = std::env::var("BEAMLINK_HTTP").ok();
-    let address = given.as_deref().and_then(http_address);
-    let mut address = address.unwrap_or(SocketAddr::from(([127, 0, 0, 1], 4000)));
-    if address.ip().is_unspecified() {
-        address.set_ip(match address {
-            SocketAddr::V4(_) => [127, 0, 0, 1].into(),
-            SocketAddr::V6(_) => std::net::Ipv6Addr::LOCALHOST.into(),
-        });
-    }
-    format!("http://{address}{path}")
 }
 
 #[cfg(test)]

@@ -21,6 +21,7 @@ mod log;
 mod logs;
 mod names;
 mod output;
+mod own_server;
 mod pages;
 mod reload;
 mod remote;

@@ -51,7 +51,13 @@ fn a_web_page_of_a_stranger_reads_nothing_of_the_cluster() {
     for path in ["/api/events", "/api/nothing"] {
         assert_eq!(status(path, "rebound.example"), "421", "{path}");
     }
-    for path in ["/livez", "/readyz", "/health", "/metrics"] {
+    for path in [
+        "/livez",
+        "/readyz",
+        "/health",
+        "/metrics",
+        "/metrics/cluster",
+    ] {
         assert_eq!(status(path, "rebound.example"), "200", "{path}");
     }
 }
@@ -118,4 +124,34 @@ fn what_a_server_says_controls_no_terminal() {
         assert!(!said.contains(hidden), "{said:?}");
     }
     server.join().unwrap();
+}
+
+/// `health` took any program at the address for beamlink.
+#[test]
+fn without_a_url_only_beamlink_s_answer_counts() {
+    let (_join, address) = served();
+    let output = beamlink(&["health"], &[("BEAMLINK_HTTP", &address)]);
+    assert!(output.status.success(), "{output:?}");
+
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    thread::spawn(move || answer_as_another_program(&listener, 2));
+    let output = beamlink(&["health"], &[("BEAMLINK_HTTP", &address)]);
+    assert_eq!(output.status.code(), Some(1));
+    assert!(
+        stderr(&output).contains("not a beamlink node"),
+        "{output:?}"
+    );
+    let output = beamlink(&["health", &format!("http://{address}")], &[]);
+    assert!(output.status.success(), "{output:?}");
+}
+
+/// Tells `count` clients that all is well.
+pub(crate) fn answer_as_another_program(listener: &TcpListener, count: usize) {
+    for stream in listener.incoming().take(count) {
+        let mut stream = stream.unwrap();
+        let _ = stream.read(&mut [0; 1024]).unwrap();
+        let said = "HTTP/1.0 200 OK\r\n\r\n{\"status\":\"ok\"}";
+        stream.write_all(said.as_bytes()).unwrap();
+    }
 }

@@ -6,7 +6,7 @@ mod colours;
 mod config;
 mod epmd;
 mod files;
-mod http;
+pub(crate) mod http;
 mod join;
 #[cfg(target_os = "linux")]
 mod threads;

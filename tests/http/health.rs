@@ -1,10 +1,12 @@
 //! `/livez`, `/readyz`, `/health`, and `beamlink health`.
 
 use std::io::{Read, Write};
+use std::net::TcpListener;
 use std::time::{Duration, Instant};
 
 use interop::{BeamNode, BeamlinkOptions, Namespace};
 
+use crate::cli::http::answer_as_another_program;
 use crate::harness::{
     COOKIE, ENCRYPTED, LIMIT, LONG_LIMIT, Network, SECRET, lists, on_ground, ready,
 };
@@ -56,6 +58,32 @@ fn a_node_is_ready_while_its_peers_are_up() {
         let (status, said) = health(host, &[]);
         assert_eq!(status, Some(1));
         assert!(said.contains("cannot connect to 127.0.0.1:4000"), "{said}");
+    });
+}
+
+#[test]
+#[ignore = "system"]
+fn health_tries_the_unit_s_port_and_then_that_of_the_image() {
+    on_ground(Network::new(&["node0"]), |ground| {
+        let host = &ground.hosts[0];
+        let unit = include_str!("../../deploy/systemd/beamlink.service");
+        let of_unit = |line: &'static str| line.strip_prefix("Environment=BEAMLINK_HTTP=");
+        let address = unit.lines().find_map(of_unit).unwrap();
+        let start = |name, http| {
+            let words = ["--no-gossip", "--name", name, "--http", http];
+            ready(ground.beamlink(0).args(&words))
+        };
+        let _image = start("image@node0", PORT);
+        let unit = start("unit@node0", address);
+        assert!(health(host, &[]).1.contains("unit@node0"));
+        // The other node must not answer for a frozen one.
+        unit.freeze();
+        assert_eq!(health(host, &["--timeout", "1"]).0, Some(1));
+        unit.kill9();
+        assert!(health(host, &[]).1.contains("image@node0"));
+        let other = host.inside(|| TcpListener::bind(address)).unwrap().unwrap();
+        std::thread::spawn(move || answer_as_another_program(&other, 1));
+        assert!(health(host, &[]).1.contains("image@node0"));
     });
 }
 

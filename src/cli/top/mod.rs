@@ -16,12 +16,11 @@ use ratatui::Frame;
 use ratatui::crossterm::event::KeyEvent;
 
 use super::exit::Exit;
-use super::health::own;
 use super::settings::{Start, Surroundings, VisitFlags};
 use super::time::time;
 use super::visit::all::{self, All};
 use super::visit::{self, Target};
-use super::{console, http_get};
+use super::{console, http_get, own_server};
 use crate::http::ClusterView;
 use model::{Step, Top};
 use node::TopNode;
@@ -40,8 +39,8 @@ const LONGEST_DELAY: Duration = Duration::from_secs(3600);
 #[derive(clap::Args)]
 pub(crate) struct TopArgs {
     /// A node, or the server of `join --http` [default: the address of BEAMLINK_HTTP, else such a
-    /// server at http://127.0.0.1:4000, else the only node of this host, else any node of the
-    /// cluster in --env-file]
+    /// server at port 4364 or 4000 of 127.0.0.1, else the only node of this host, else any node of
+    /// the cluster in --env-file]
     #[arg(value_name = "NODE|URL")]
     watched: Option<String>,
     /// Refresh interval
@@ -66,7 +65,7 @@ pub(crate) fn run(args: TopArgs) -> Exit {
         ))
     };
     let surroundings = Surroundings::of_this_process();
-    let url = match &args.watched {
+    let first = match &args.watched {
         Some(node) if is_node(node) => return of_node(Some(node), args.flags),
         None if args.all.all || args.flags.have_via(&surroundings) => {
             return of_node(None, args.flags);
@@ -75,12 +74,15 @@ pub(crate) fn run(args: TopArgs) -> Exit {
             console::error("--all needs a NODE");
             return Exit::Usage;
         }
-        Some(url) => format!("{}/api/cluster", url.trim_end_matches('/')),
-        None => own("/api/cluster"),
+        Some(url) => {
+            let url = format!("{}/api/cluster", url.trim_end_matches('/'));
+            ask(&url).map(|view| (url, view))
+        }
+        None => own_server::get("/api/cluster", LIMIT).map(|found| (found.url, found.body)),
     };
     let is_given = args.watched.is_some() || std::env::var_os("BEAMLINK_HTTP").is_some();
-    let first = match ask(&url) {
-        Ok(view) => view,
+    let (url, first) = match first {
+        Ok(first) => first,
         Err(_) if !is_given && Start::has_node(&args.flags, &surroundings) => {
             return of_node(None, args.flags);
         }
