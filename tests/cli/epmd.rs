@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 
 use interop::{ChildGuard, SpawnGuarded as _};
 
-use crate::cli::beamlink;
-use crate::cli::join::LONG;
+use crate::cli::join::{Join, LONG};
+use crate::cli::{beamlink, stderr};
 
 struct Served(ChildGuard, u16);
 
@@ -178,5 +178,27 @@ fn it_listens_where_the_variable_of_otp_says() {
             // As everywhere, an empty variable is one that is not set.
             assert!(Served::start(words, (name, "")).at(2), "{words:?} {name}");
         }
+    }
+}
+
+/// `join` took a node on EPMD's port, or its own listener, for a broken EPMD, and exited with 11.
+#[test]
+fn no_epmd_is_used_if_nodes_listen_on_its_port() {
+    let (taken, free) = (interop::tcp(), interop::tcp());
+    let member = Join::start("a@127.0.0.1", taken, &["--no-gossip"]);
+    member.wait("ready");
+    for words in [
+        format!("b@127.0.0.1 --epmd-port {taken} --peer-port {taken} --peer a@127.0.0.1"),
+        format!("c@127.0.0.1 --epmd-port {taken} --peer a@127.0.0.1={taken}"),
+        format!("d@127.0.0.1 --epmd-port {free} --dist-port {free} --peer a@127.0.0.1={taken}"),
+    ] {
+        let words = format!("join --no-gossip --exit-when 1 --timeout 20 --name {words}");
+        let variables = [
+            ("BEAMLINK_COOKIE", "monster_cookie"),
+            ("BEAMLINK_STATE_DIR", "none"),
+        ];
+        let output = beamlink(&Vec::from_iter(words.split(' ')), &variables);
+        assert!(output.status.success(), "{words}: {output:?}");
+        assert!(stderr(&output).contains("using no EPMD"), "{output:?}");
     }
 }

@@ -41,7 +41,8 @@ const START_PAUSE: Duration = Duration::from_millis(100);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum EpmdMode {
-    /// Uses the host's EPMD, or starts an embedded one if none is running.
+    /// Uses the host's EPMD, or starts an embedded one if none is running. A node uses no EPMD if
+    /// its own port or that of its peers is EPMD's port.
     #[default]
     Auto,
     /// Uses the host's EPMD, and fails if none is running.

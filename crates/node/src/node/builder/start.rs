@@ -56,6 +56,15 @@ impl NodeBuilder {
         Ok(None)
     }
 
+    /// Returns whether this node or all its peers listen on EPMD's port, so that the cluster cannot
+    /// have an EPMD.
+    fn nodes_use_epmd_port(&self) -> bool {
+        let port = Some(self.epmd_port);
+        let of_each_peer = !self.peers.is_empty() && self.peers.iter().all(|peer| peer.1 == port);
+        self.epmd_port != 0
+            && (self.dist_port == self.epmd_port || self.peer_port == port || of_each_peer)
+    }
+
     /// Registers our name and `dist_port` with EPMD, and opens the gossip socket.
     async fn make_public(
         &self,
@@ -170,7 +179,7 @@ impl NodeBuilder {
 
     /// Starts all parts of the node in order. If `joins` is false, the node neither looks for peers
     /// nor accepts BEAMs until `Unjoined::join` is called.
-    async fn start_parts(self, joins: bool) -> Result<Node, StartError> {
+    async fn start_parts(mut self, joins: bool) -> Result<Node, StartError> {
         let mut name = NodeName::new(&self.name)?;
         let cookie = self.cookie.clone().ok_or_else(|| {
             let why = self.cookie_error.clone();
@@ -191,6 +200,17 @@ impl NodeBuilder {
         // node is exempt, because it dials its parent itself.
         if self.epmd_mode == EpmdMode::None && self.dist_port == 0 && self.parent.is_none() {
             return Err(StartError::NoPort);
+        }
+        // This comes after the check above, because a node on this host may hold the port, and then
+        // any free one must do.
+        if self.epmd_mode == EpmdMode::Auto && self.nodes_use_epmd_port() {
+            log!(
+                info,
+                "using no EPMD, because its port {} is set as the port of nodes; if an EPMD does \
+                 listen there, correct the port of the peers or of this node",
+                self.epmd_port
+            );
+            self.epmd_mode = EpmdMode::None;
         }
         #[cfg(feature = "tls")]
         if self.tls.as_ref().is_some_and(|tls| !tls.can_serve()) {
