@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use beamlink::doctor::Code;
 use interop::{Beamlink, BeamlinkOptions, Missing};
 use serde_json::Value;
 use yaml_rust2::{Yaml, YamlLoader};
@@ -62,13 +63,35 @@ fn the_unit_starts_what_there_is() {
             )
         })
         .collect();
-    let start = values(&unit, "ExecStart")[0];
-    let arguments = start.strip_prefix("/usr/local/bin/beamlink join ").unwrap();
-    let arguments: Vec<String> = arguments.split(' ').map(str::to_owned).collect();
-    let config = config(&arguments, &env).to_string();
+    // A flag would override /etc/beamlink/env.
+    assert_eq!(values(&unit, "ExecStart"), ["/usr/local/bin/beamlink join"]);
+    let config = config(&[], &env);
+    // The manual's firewall opens 9000 to 9100, and node_exporter takes 9100.
+    let dist_port = config["dist_port"]["value"].as_u64().unwrap();
+    assert!((9000..9100).contains(&dist_port), "{dist_port}");
+    let http = config["http"]["value"].as_str().unwrap();
+    assert!(text("deploy/prometheus/prometheus.yaml").contains(http));
+    assert!(!http.ends_with(":4000"), "Phoenix takes that port");
+    let config = config.to_string();
     // All that it sets has been taken.
     for (name, _) in &env {
         assert!(config.contains(name.as_str()), "{name}: {config}");
+    }
+}
+
+#[test]
+#[ignore = "system"]
+fn the_package_names_the_old_ports_only_when_it_upgrades_a_version_that_had_them() {
+    for (old, is_told) in [("0.1.12-1", true), ("", false), ("0.2.0-1", false)] {
+        let mut script = Command::new("sh");
+        // The function keeps the script from reloading this host's systemd.
+        script.args(["-c", r#"systemctl() { :; }; . "$0""#]);
+        script.arg(path("deploy/debian/postinst"));
+        let output = script.args(["configure", old]).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        let lines = "\nBEAMLINK_HTTP=127.0.0.1:4000\nBEAMLINK_DIST_PORT=9100\n";
+        let said = String::from_utf8_lossy(&output.stdout);
+        assert_eq!(said.contains(lines), is_told, "{old}: {output:?}");
     }
 }
 
@@ -342,7 +365,8 @@ fn labels(expression: &str) -> BTreeSet<String> {
 
 #[test]
 fn the_board_and_the_alerts_read_metrics_that_are_there() {
-    let page = Node::start().get("/metrics");
+    let node = Node::start();
+    let page = node.get("/metrics") + &node.get("/metrics/cluster");
     let kinds = page.lines().filter_map(|line| line.strip_prefix("# TYPE "));
     let kinds: Vec<(&str, &str)> = kinds.map(|line| line.split_once(' ').unwrap()).collect();
     let there: BTreeSet<String> = kinds
@@ -354,6 +378,7 @@ fn the_board_and_the_alerts_read_metrics_that_are_there() {
             _ => vec![(*name).to_owned()],
         })
         .collect();
+    let rules = text("deploy/prometheus/beamlink-rules.yaml");
     let expressions = [board(), alerts()].concat();
     assert!(expressions.len() > 20, "{expressions:?}");
     for expression in &expressions {
@@ -365,7 +390,15 @@ fn the_board_and_the_alerts_read_metrics_that_are_there() {
             "{expression} reads {absent:?}, of {there:?}"
         );
         for label in labels(expression) {
-            assert!(page.contains(&label), "{expression}: nothing has {label}");
+            let (name, value) = label.split_once('=').unwrap();
+            let value = value.trim_matches('"');
+            let is_there = match name {
+                // A finding has a series only while it lasts.
+                "code" => Code::named(value).is_some(),
+                "alertname" => rules.contains(&format!("- alert: {value}\n")),
+                _ => page.contains(&label),
+            };
+            assert!(is_there, "{expression}: nothing has {label}");
         }
     }
 }
@@ -374,11 +407,12 @@ fn the_board_and_the_alerts_read_metrics_that_are_there() {
 #[ignore = "system"]
 fn prometheus_finds_no_fault_in_the_alerts() {
     for (what, file) in [
-        ("check", "beamlink-rules.yaml"),
-        ("test", "beamlink-rules.test.yaml"),
+        (["check", "config"], "prometheus.yaml"),
+        (["check", "rules"], "beamlink-rules.yaml"),
+        (["test", "rules"], "beamlink-rules.test.yaml"),
     ] {
         let mut promtool = Command::new("promtool");
-        promtool.args([what, "rules"]);
+        promtool.args(what);
         match promtool.arg(path("deploy/prometheus").join(file)).output() {
             Ok(output) => assert!(output.status.success(), "{output:?}"),
             Err(error) => Missing(format!("promtool: {error}")).skip(),

@@ -41,3 +41,47 @@ tests:
         exp_samples:
           - {labels: '{alertname="BeamlinkNotListed", instance="lost"}', value: 1}
           - {labels: '{alertname="BeamlinkNotListed", instance="never"}', value: 1}
+  - name: a dropped peer fires although no scrape has seen its silence
+    interval: 1m
+    input_series:
+      - {series: 'dist_tick_timeouts_total{instance="dropped"}', values: '0x4 1x4'}
+      - {series: 'dist_tick_timeouts_total{instance="restarted"}', values: '3x4 0x4'}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{alertname="BeamlinkPeerSilent", instance="dropped"}', value: 1}]
+  - name: a fault fires only if it lasts, and a finding about a node that has left never does
+    interval: 1m
+    input_series:
+      - series: 'beamlink_cluster_fault_seconds{instance="lasts",code="no-quorum"}'
+        values: '0+60x10'
+      - series: 'beamlink_cluster_fault_seconds{instance="lasts",code="member-down"}'
+        values: '0+60x10'
+      - series: 'beamlink_cluster_fault_seconds{instance="restarts",code="no-leader"}'
+        values: '0+60x2 0+60x2 0+60x2 stale'
+      - series: 'beamlink_cluster_findings{instance="smaller",code="partitioned",severity="fault"}'
+        values: '1x10'
+    promql_expr_test:
+      - expr: count by (instance, code, severity) (last_over_time(ALERTS{alertstate="firing"}[15m]))
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{instance="lasts", code="no-quorum", severity="critical"}', value: 1}
+          - {labels: '{instance="lasts", code="member-down", severity="warning"}', value: 1}
+  - name: the cluster is unknown if no member answers, or if only its scrape fails
+    interval: 1m
+    input_series:
+      - {series: 'beamlink_cluster_examined{job="c",instance="dead"}', values: '1 0x9'}
+      - {series: 'beamlink_cluster_examined{job="c",instance="restarts"}', values: '1 0 0 1x7'}
+      - {series: 'beamlink_cluster_examined{job="c",instance="slow"}', values: '1 stale'}
+      - {series: 'up{job="c",instance="slow"}', values: '1 0x9'}
+      - {series: 'beamlink_ready{job="j",instance="slow"}', values: '1x10'}
+      - {series: 'beamlink_cluster_examined{job="c",instance="stopped"}', values: '1 stale'}
+      - {series: 'up{job="c",instance="stopped"}', values: '1 0x9'}
+    promql_expr_test:
+      - expr: >-
+          count by (instance)
+          (last_over_time(ALERTS{alertname="BeamlinkClusterUnknown", alertstate="firing"}[15m]))
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{instance="dead"}', value: 1}
+          - {labels: '{instance="slow"}', value: 1}

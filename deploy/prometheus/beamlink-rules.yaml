@@ -28,12 +28,11 @@ groups:
         annotations:
           summary: "A node and {{ $labels.instance }} do not have the same cookie"
       - alert: BeamlinkPeerSilent
-        # A peer ticks at least four times in net_ticktime (60 s), and is given up after 75 s.
-        expr: dist_peer_silence_seconds > 30
-        for: 15s
+        # A peer is dropped after 75 s of silence. Its own series ends then, often between scrapes.
+        expr: increase(dist_tick_timeouts_total[10m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.peer }} has sent nothing for {{ $value | humanizeDuration }}: it hangs, or the network drops"
+          summary: "{{ $labels.instance }} has dropped a silent peer, which its log names"
       - alert: BeamlinkGossipSilent
         # With --no-gossip it neither sends nor hears any, and nothing is wrong.
         expr: >-
@@ -59,3 +58,33 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A process on {{ $labels.instance }} is slower than those who send to it"
+      # The alerts below need /metrics/cluster, as in prometheus.yaml.
+      - alert: BeamlinkClusterFails
+        # The cluster is apart, or a store does not work. A restart causes such faults for seconds.
+        # The limits are just below whole minutes, so that jitter does not cost another scrape.
+        expr: >-
+          (beamlink_cluster_fault_seconds{code=~"partitioned|overlapping-partition|missing-edge"}
+          or beamlink_cluster_fault_seconds{code=~"host-silent|mnesia-split|swarm-stuck|disk-full"}
+          or beamlink_cluster_fault_seconds{code=~"no-quorum|no-leader|store-stopped"}
+          or beamlink_cluster_fault_seconds{code=~"split-brain|members-differ"}) > 175
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} finds {{ $labels.code }}: run beamlink doctor"
+      - alert: BeamlinkClusterFault
+        # Any other fault, such as one member that is down.
+        expr: >-
+          beamlink_cluster_fault_seconds > 295
+          unless on (job, instance, code) ALERTS{alertname="BeamlinkClusterFails"}
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} finds {{ $labels.code }}: run beamlink doctor"
+      - alert: BeamlinkClusterUnknown
+        # The second half finds a scrape that fails although /metrics of the same node answers.
+        expr: >-
+          beamlink_cluster_examined == 0
+          or (up == 0 and on (job, instance) last_over_time(beamlink_cluster_examined[1d])
+          and on (instance) beamlink_ready)
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "No member answers {{ $labels.instance }}: the cluster is down, or unreachable"

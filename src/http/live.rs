@@ -26,9 +26,9 @@ const PAUSE: Duration = Duration::from_millis(250);
 /// A task that describes the cluster for all clients.
 #[derive(Debug, Clone)]
 pub(super) struct Feed {
-    view: View,
-    poll: Poll,
-    past: Past,
+    pub(super) view: View,
+    pub(super) poll: Poll,
+    pub(super) past: Past,
     latest: watch::Sender<Bytes>,
     wake: Arc<Notify>,
 }

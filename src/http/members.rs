@@ -22,6 +22,8 @@ struct Member {
     came: Instant,
     /// When its connection was lost, if it is not connected now.
     lost: Option<Instant>,
+    /// Whether it was lost because it fell silent.
+    is_silent: bool,
     is_hidden: bool,
 }
 
@@ -35,10 +37,11 @@ impl Members {
         let new = Member {
             came: now,
             lost: Some(now),
+            is_silent: false,
             is_hidden,
         };
         let member = self.0.entry(node.clone()).or_insert(new);
-        member.is_hidden = is_hidden;
+        (member.is_hidden, member.is_silent) = (is_hidden, false);
         member.lost.take().is_some()
     }
 
@@ -54,6 +57,18 @@ impl Members {
             let oldest = oldest.map(|(node, _)| node.clone());
             oldest.and_then(|node| self.0.remove(&node));
         }
+    }
+
+    /// Notes that the lost `node` did not close its connection, but fell silent.
+    pub(super) fn fell_silent(&mut self, node: &NodeName) {
+        if let Some(member) = self.0.get_mut(node) {
+            member.is_silent = true;
+        }
+    }
+
+    /// Returns whether `node` fell silent, and has not been connected since.
+    pub(super) fn is_silent(&self, node: &NodeName) -> bool {
+        self.0.get(node).is_some_and(|member| member.is_silent)
     }
 
     /// Returns the nodes that were lost and have a successor: a new node of the same application for each.

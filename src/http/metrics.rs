@@ -21,9 +21,13 @@ const OTHERS: &str = "others";
 
 pub(super) async fn metrics(State(view): State<View>) -> Response {
     let overview = view.observer.overview().await;
-    let text = read(&view, overview.as_ref()).text();
+    respond(&read(&view, overview.as_ref()))
+}
+
+/// Returns `page` as the answer to a scrape.
+pub(super) fn respond(page: &Exposition) -> Response {
     let kind = "text/plain; version=0.0.4; charset=utf-8";
-    ([(header::CONTENT_TYPE, kind)], text).into_response()
+    ([(header::CONTENT_TYPE, kind)], page.text()).into_response()
 }
 
 /// All metrics, as they are now.
@@ -43,6 +47,9 @@ pub(crate) fn read(view: &View, overview: Option<&Overview>) -> Exposition {
     let help = "Quarters of net_ticktime that passed without a frame from a connected peer.";
     let misses = counters.tick_misses();
     page.single("dist_tick_misses_total", counter, help, &[], misses);
+    let help = "Peers that were dropped because they were silent (net_tick_timeout).";
+    let timeouts = counters.tick_timeouts();
+    page.single("dist_tick_timeouts_total", counter, help, &[], timeouts);
     let help = "Longest time between two rounds of the tick loop, which should be 0.25 s or less.";
     let gap = counters.longest_tick_gap().as_secs_f64();
     page.single("dist_tick_gap_max_seconds", gauge, help, &[], gap);

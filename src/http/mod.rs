@@ -4,6 +4,7 @@
 //! answer contains a secret.
 
 mod cluster;
+mod cluster_metrics;
 mod exposition;
 mod health;
 mod history;

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use beamlink::NodeName;
-use beamlink::cluster::{Event, NodeState, NodeView, Overview};
+use beamlink::cluster::{DownReason, Event, NodeState, NodeView, Overview};
 use beamlink::doctor::{Finding, PeerAnswers, Subject, Survey, findings};
 use beamlink::node::Observer;
 
@@ -83,6 +83,9 @@ impl Past {
                 reason,
             } => {
                 known.members.lost(now, &node);
+                if reason == DownReason::NetTickTimeout {
+                    known.members.fell_silent(&node);
+                }
                 if !hidden || (hides && !node.is_visitor()) {
                     known.history.lost(now, node.as_str(), reason.to_string());
                 }
@@ -113,17 +116,14 @@ impl Past {
             .gone(Instant::now())
             .into_iter()
             .collect();
-        let answered = answers.nodes.iter().filter_map(|peer| peer.facts.as_ref());
-        let listed: HashSet<&NodeName> = answered.flat_map(|facts| &facts.nodes).collect();
-        let now = overview.now;
-        let lives = |view: &NodeView| {
-            let heard = view.heard.map(|(at, _)| now.saturating_sub(at));
-            view.named || listed.contains(&view.node) || heard.is_some_and(|ago| ago < SILENT)
-        };
-        overview.nodes.retain(|view| {
-            matches!(view.state, NodeState::Up { .. })
-                || (!view.node.is_visitor() && (!gone.contains(&view.node) || lives(view)))
-        });
+        retain(overview, answers, |node| !gone.contains(node));
+    }
+
+    /// Removes the nodes that have closed their connection or never had one, as after scaling down.
+    /// A node that fell silent stays, because it may be frozen or cut off.
+    pub(super) fn remove_left(&self, overview: &mut Overview, answers: &PeerAnswers) {
+        let members = &self.lock().members;
+        retain(overview, answers, |node| members.is_silent(node));
     }
 
     /// Notes what a reader sees now: findings, and the leaders of each store. Returns the last hour.
@@ -139,7 +139,24 @@ impl Past {
     }
 }
 
-fn found(finding: &Finding) -> Found {
+/// Keeps the nodes that are connected. Of the others, it keeps those that `is_missed` accepts, that
+/// were given as peers, that a peer lists, or whose heartbeats arrive, but no visitors.
+fn retain(overview: &mut Overview, answers: &PeerAnswers, is_missed: impl Fn(&NodeName) -> bool) {
+    let answered = answers.nodes.iter().filter_map(|peer| peer.facts.as_ref());
+    let listed: HashSet<&NodeName> = answered.flat_map(|facts| &facts.nodes).collect();
+    let now = overview.now;
+    let lives = |view: &NodeView| {
+        let heard = view.heard.map(|(at, _)| now.saturating_sub(at));
+        view.named || listed.contains(&view.node) || heard.is_some_and(|ago| ago < SILENT)
+    };
+    overview.nodes.retain(|view| {
+        matches!(view.state, NodeState::Up { .. })
+            || (!view.node.is_visitor() && (is_missed(&view.node) || lives(view)))
+    });
+}
+
+/// Returns the code of `finding`, and the names in its subject.
+pub(super) fn found(finding: &Finding) -> Found {
     let nodes = match &finding.subject {
         Subject::Node(node) => vec![node.to_string()],
         Subject::Nodes(nodes) => nodes.iter().map(NodeName::to_string).collect(),

@@ -1,7 +1,7 @@
 //! Asks the peers about the cluster while HTTP clients are connected, and shares the answers between them.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use beamlink::doctor::{ConnectedPeers, PeerAnswers};
@@ -35,6 +35,8 @@ struct Inner {
     /// Milliseconds from `begun` to the last request of a client, and to the latest answers. Zero: none yet.
     requested: AtomicU64,
     answered: AtomicU64,
+    /// Whether a client waits for the next answers.
+    is_awaited: AtomicBool,
     wake: Notify,
 }
 
@@ -51,6 +53,7 @@ impl Poll {
             begun: Instant::now(),
             requested: AtomicU64::new(0),
             answered: AtomicU64::new(0),
+            is_awaited: AtomicBool::new(false),
             wake: Notify::new(),
         }));
         tokio::spawn(poll.clone().run());
@@ -70,9 +73,16 @@ impl Poll {
     /// Returns the latest answers. If they are old, because nobody has looked for a while, the peers are asked first.
     pub(super) async fn answers(&self) -> Arc<Answers> {
         self.0.requested.store(self.now(), Ordering::Relaxed);
+        self.answers_once().await
+    }
+
+    /// Like [`Poll::answers`], for a client that will not return soon. The peers are not asked
+    /// again afterwards.
+    pub(super) async fn answers_once(&self) -> Arc<Answers> {
         let mut latest = self.0.latest.subscribe();
         latest.mark_unchanged();
         let is_fresh = self.is_recent(&self.0.answered, PERIOD + LATE);
+        self.0.is_awaited.fetch_or(!is_fresh, Ordering::Relaxed);
         self.0.wake.notify_one();
         if !is_fresh {
             // Wait for the next round of answers. This needs no timeout, because each request to a
@@ -85,11 +95,14 @@ impl Poll {
     async fn run(self) {
         let mut connected = ConnectedPeers::new(self.0.observer.clone());
         loop {
-            if !self.is_recent(&self.0.requested, INTEREST) {
+            let is_awaited = self.0.is_awaited.load(Ordering::Relaxed);
+            if !is_awaited && !self.is_recent(&self.0.requested, INTEREST) {
                 self.0.wake.notified().await;
                 continue;
             }
             let peers = connected.ask().await;
+            // These answers also serve the clients that came while the peers were asked.
+            self.0.is_awaited.store(false, Ordering::Relaxed);
             self.0.answered.store(self.now(), Ordering::Relaxed);
             self.0.latest.send_replace(Arc::new(Answers {
                 at: Instant::now(),

@@ -25,7 +25,7 @@ use tower::ServiceExt as _;
 use super::live::{self, Feed};
 use super::own_host::OwnHost;
 use super::slots::{Slot, Slots};
-use super::{Limits, View, health, metrics, page};
+use super::{Limits, View, cluster_metrics, health, metrics, page};
 
 /// A server in a thread of its own. Dropping it ends the server.
 #[derive(Debug)]
@@ -92,10 +92,14 @@ impl Drop for HttpServer {
 }
 
 fn routes(view: View) -> Router {
+    let feed = Feed::start(view.clone());
+    let scrapes = Router::new()
+        .route("/metrics/cluster", get(cluster_metrics::metrics))
+        .with_state(cluster_metrics::Scrapes::new(feed.clone()));
     let live = Router::new()
         .route("/api/cluster", get(live::cluster))
         .route("/api/events", get(live::events))
-        .with_state(Feed::start(view.clone()));
+        .with_state(feed);
     Router::new()
         .route("/livez", get(health::livez))
         .route("/readyz", get(health::readyz))
@@ -103,6 +107,7 @@ fn routes(view: View) -> Router {
         .route("/metrics", get(metrics::metrics))
         .with_state(view)
         .merge(live)
+        .merge(scrapes)
         .route("/", get(page::page))
 }
 

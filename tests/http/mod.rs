@@ -3,6 +3,7 @@
 mod alone;
 mod browser;
 pub(crate) mod client;
+mod cluster_metrics;
 mod findings;
 mod health;
 mod page;

@@ -18,6 +18,8 @@ pub struct Counters {
     pub served: Calls,
     /// See [`Counters::tick_misses`].
     pub(super) tick_misses: AtomicU64,
+    /// See [`Counters::tick_timeouts`].
+    pub(super) tick_timeouts: AtomicU64,
     /// See [`Counters::longest_tick_gap`]. In microseconds.
     pub(super) longest_gap: AtomicU64,
 }
@@ -29,6 +31,12 @@ impl Counters {
     /// connected peer.
     pub fn tick_misses(&self) -> u64 {
         self.tick_misses.load(Ordering::Relaxed)
+    }
+
+    /// Returns how many connections this node has closed because the peer was silent for longer
+    /// than `net_ticktime` allows (`net_tick_timeout`).
+    pub fn tick_timeouts(&self) -> u64 {
+        self.tick_timeouts.load(Ordering::Relaxed)
     }
 
     /// Returns the longest time between two rounds of the timer that sends ticks. It is a quarter of a second or less, unless the

@@ -1,6 +1,7 @@
 //! The beginning and the end of connections, and what the processes of this node notice of them.
 
 use std::net::SocketAddr;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, MutexGuard};
 
 use bytes::BytesMut;
@@ -117,6 +118,10 @@ impl Runtime {
     fn peer_down(&self, connection: &Arc<Connection>, reason: DownReason) {
         if connection.take_down() {
             return;
+        }
+        if reason == DownReason::NetTickTimeout {
+            let timeouts = &self.counters().tick_timeouts;
+            timeouts.fetch_add(1, Ordering::Relaxed);
         }
         self.note_lost(connection);
         let info = connection.info();

@@ -1,0 +1,193 @@
+//! `/metrics/cluster`: the findings of the page, for Prometheus. Unlike `/metrics`, it asks the
+//! peers.
+//!
+//! The labels are codes and severities, and never names, so the number of series is bounded.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use axum::extract::State;
+use axum::response::Response;
+use beamlink::doctor::{Examined, Facts, Finding, Severity, Survey, findings};
+
+use super::exposition::{Exposition, Kind};
+use super::live::Feed;
+use super::metrics::respond;
+use super::past::found;
+use crate::lock::Lock;
+
+/// If two scrapes are further apart, nobody knows whether a fault has lasted between them.
+/// Prometheus regards a series as ended after the same time.
+const STALE: Duration = Duration::from_secs(5 * 60);
+
+/// The state of the route.
+#[derive(Debug, Clone)]
+pub(super) struct Scrapes {
+    feed: Feed,
+    faults: Arc<Mutex<Faults>>,
+}
+
+/// The faults of the latest scrape.
+#[derive(Debug, Default)]
+struct Faults {
+    at: Option<Instant>,
+    /// When each code was first found for each node or host.
+    since: BTreeMap<(&'static str, String), Instant>,
+}
+
+/// What one scrape has found. The default is a cluster that could not be examined.
+#[derive(Debug, Default)]
+struct Examination {
+    has_answer: bool,
+    /// The findings of the page.
+    findings: Vec<Finding>,
+    /// See [`Faults::update`].
+    durations: BTreeMap<&'static str, Duration>,
+}
+
+pub(super) async fn metrics(State(scrapes): State<Scrapes>) -> Response {
+    respond(&scrapes.examine().await.unwrap_or_default().exposition())
+}
+
+impl Scrapes {
+    pub(super) fn new(feed: Feed) -> Scrapes {
+        let faults = Arc::default();
+        Scrapes { feed, faults }
+    }
+
+    /// Returns `None` if the node has stopped.
+    async fn examine(&self) -> Option<Examination> {
+        let Feed { poll, past, .. } = &self.feed;
+        let observer = &self.feed.view.observer;
+        let answers = poll.answers_once().await;
+        let mut overview = observer.overview().await?;
+        past.remove_gone(&mut overview, &answers.peers);
+        let survey = Survey::from_inside(observer, &answers.peers, &overview);
+        // Detect the findings a second time instead of filtering them, because a node that has left
+        // also changes the findings about others: two hosts that are gone look like a partition.
+        past.remove_left(&mut overview, &answers.peers);
+        let remaining = findings(&Survey::from_inside(observer, &answers.peers, &overview));
+        let is_answering_member = |peer: &Examined| {
+            peer.node.is_of_member() && peer.facts.as_ref().is_some_and(Facts::is_beam)
+        };
+        let has_answer = survey.nodes.iter().any(is_answering_member);
+        let findings = findings(&survey);
+        let mut faults = self.faults.lock().unpoisoned();
+        Some(Examination {
+            has_answer,
+            findings,
+            durations: faults.update(Instant::now(), &remaining),
+        })
+    }
+}
+
+impl Faults {
+    /// Records the faults among `findings`, and returns the longest duration for each code.
+    ///
+    /// A fault lasts while every scrape finds its code for the same node or host. Prometheus's
+    /// `for` sees only the code, and would take a rolling restart for one long fault.
+    fn update(&mut self, now: Instant, findings: &[Finding]) -> BTreeMap<&'static str, Duration> {
+        let mut earlier = std::mem::take(&mut self.since);
+        if self.at.replace(now).is_some_and(|at| now - at > STALE) {
+            earlier.clear();
+        }
+        let mut durations = BTreeMap::new();
+        let is_fault = |finding: &&Finding| finding.severity == Severity::Fault;
+        for fault in findings.iter().filter(is_fault) {
+            let code = fault.code.name();
+            let mut subjects = found(fault).nodes;
+            if subjects.is_empty() {
+                subjects.push(String::new());
+            }
+            for key in subjects.into_iter().map(|subject| (code, subject)) {
+                let since = earlier.get(&key).copied().unwrap_or(now);
+                self.since.insert(key, since);
+                let longest: &mut Duration = durations.entry(code).or_default();
+                *longest = (now - since).max(*longest);
+            }
+        }
+        durations
+    }
+}
+
+impl Examination {
+    fn exposition(&self) -> Exposition {
+        let mut page = Exposition::default();
+        let help = "Whether a member has answered. If none has, the cluster's state is unknown.";
+        let name = "beamlink_cluster_examined";
+        page.single(name, Kind::Gauge, help, &[], self.has_answer);
+        let mut counts = BTreeMap::<_, u64>::new();
+        for finding in &self.findings {
+            let severity = match finding.severity {
+                Severity::Fault => "fault",
+                Severity::Hint => "hint",
+            };
+            *counts.entry((finding.code.name(), severity)).or_default() += 1;
+        }
+        let help = "Findings that the page shows. `beamlink explain CODE` describes them.";
+        page.metric("beamlink_cluster_findings", Kind::Gauge, help);
+        for ((code, severity), count) in counts {
+            page.sample(&[("code", code), ("severity", severity)], count);
+        }
+        let help = "How long a fault has lasted. Nodes that have left the cluster do not count.";
+        page.metric("beamlink_cluster_fault_seconds", Kind::Gauge, help);
+        for (code, duration) in &self.durations {
+            page.sample(&[("code", code)], duration.as_secs());
+        }
+        page
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use beamlink::doctor::{Code, Subject};
+
+    use super::*;
+
+    fn finding(code: Code, nodes: &[u32]) -> Finding {
+        let name = |number| format!("app{number}@host").parse().unwrap();
+        let subject = Subject::Nodes(nodes.iter().map(name).collect());
+        Finding::new(code, subject, "seen")
+    }
+
+    /// Scrapes at the given seconds, and returns how long a fault about the nodes has lasted then.
+    fn durations(scrapes: &[(u64, &[u32])]) -> Vec<u64> {
+        let (begin, mut faults) = (Instant::now(), Faults::default());
+        let scrape = |(second, nodes): &(u64, &[u32])| {
+            let now = begin + Duration::from_secs(*second);
+            faults.update(now, &[finding(Code::MemberDown, nodes)])["member-down"].as_secs()
+        };
+        scrapes.iter().map(scrape).collect()
+    }
+
+    #[test]
+    fn a_fault_lasts_while_each_scrape_finds_it_for_the_same_node() {
+        let spreading = durations(&[(0, &[1]), (60, &[1, 2]), (120, &[1, 2]), (180, &[2])]);
+        assert_eq!(spreading, [0, 60, 120, 120]);
+        let rolling = durations(&[(0, &[1]), (60, &[1]), (120, &[2]), (180, &[3]), (240, &[1])]);
+        assert_eq!(rolling, [0, 60, 0, 0, 0]);
+        assert_eq!(durations(&[(0, &[1]), (3600, &[1])]), [0, 0]);
+        assert_eq!(durations(&[(0, &[]), (60, &[])]), [0, 60]);
+    }
+
+    #[test]
+    fn findings_about_many_nodes_share_a_series_and_hints_are_not_faults() {
+        let down = (1..=400).map(|number| finding(Code::MemberDown, &[number]));
+        let findings = Vec::from_iter(down.chain([finding(Code::NearLimit, &[0])]));
+        let examination = Examination {
+            has_answer: true,
+            durations: Faults::default().update(Instant::now(), &findings),
+            findings,
+        };
+        let text = examination.exposition().text();
+        let samples = Vec::from_iter(text.lines().filter(|line| !line.starts_with('#')));
+        let expected = [
+            "beamlink_cluster_examined 1",
+            r#"beamlink_cluster_findings{code="member-down",severity="fault"} 400"#,
+            r#"beamlink_cluster_findings{code="near-limit",severity="hint"} 1"#,
+            r#"beamlink_cluster_fault_seconds{code="member-down"} 0"#,
+        ];
+        assert_eq!(samples, expected);
+    }
+}

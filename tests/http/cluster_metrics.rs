@@ -1,0 +1,144 @@
+//! `/metrics/cluster` and the count of silent peers, beside real nodes on loopback.
+
+use std::io::Write as _;
+use std::net::TcpStream;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use interop::{BeamNode, Beamlink, BeamlinkOptions, Otp};
+
+use crate::harness::{COOKIE, LONG_LIMIT, Loopback, on_ground, ready};
+use crate::http::client::answer;
+
+const GUEST: &str = "zz_maint_beamlink@localhost";
+const CALLS: &str = "rpc_client_duration_seconds_count";
+
+/// A `beamlink join` that waits for members to dial it.
+struct Guest {
+    _beamlink: Beamlink,
+    http: u16,
+}
+
+impl Guest {
+    fn start(host: &Loopback, words: &[&str]) -> Guest {
+        let http = interop::tcp();
+        let options = BeamlinkOptions::new(env!("CARGO_BIN_EXE_beamlink"))
+            .args(&["--name", GUEST, "--no-gossip", "--http", &http.to_string()])
+            .args(words)
+            .env("ERL_EPMD_PORT", &host.epmd.port().to_string())
+            .env("BEAMLINK_COOKIE", COOKIE);
+        let _beamlink = ready(options);
+        Guest { _beamlink, http }
+    }
+
+    fn get(&self, path: &str) -> String {
+        let mut stream = TcpStream::connect(("127.0.0.1", self.http)).unwrap();
+        write!(stream, "GET {path} HTTP/1.0\r\n\r\n").unwrap();
+        answer(stream).body
+    }
+
+    /// Returns the value of a metric of `/metrics` that has no labels.
+    fn value(&self, name: &str) -> u64 {
+        let value = |line: &str| line.strip_prefix(name)?.trim().parse().ok();
+        self.get("/metrics").lines().find_map(value).unwrap()
+    }
+
+    /// Waits until `/metrics/cluster` has all of `wanted`, and nothing of `unwanted`.
+    #[track_caller]
+    fn expect(&self, wanted: &[&str], unwanted: &[&str]) {
+        let begin = Instant::now();
+        loop {
+            let text = self.get("/metrics/cluster");
+            let has = |part: &&str| text.contains(part);
+            if wanted.iter().all(has) && !unwanted.iter().any(has) {
+                return;
+            }
+            assert!(begin.elapsed() < LONG_LIMIT, "{wanted:?}: {text}");
+            thread::sleep(Duration::from_millis(200));
+        }
+    }
+}
+
+fn on_loopback(test: impl FnOnce(Loopback)) {
+    let host = Otp::chosen().and_then(|otp| Loopback::new(&otp, COOKIE, LONG_LIMIT));
+    on_ground(host, test);
+}
+
+/// Starts nodes that make no connection unless they are told to, and lets them dial the guest.
+fn members(host: &Loopback, names: &[&str], net_ticktime: u32) -> Vec<BeamNode> {
+    let options = names.iter().map(|name| {
+        let options = host.beam_options(name).net_ticktime(net_ticktime);
+        options.erl("-connect_all false -kernel dist_auto_connect never")
+    });
+    let mut members = BeamNode::start_all(options.collect()).unwrap();
+    for member in &mut members {
+        connect(member, GUEST);
+    }
+    members
+}
+
+fn connect(member: &mut BeamNode, node: &str) {
+    member.wait_until(&format!("Node.connect(:{node})"), "true", LONG_LIMIT);
+}
+
+/// The page showed a partition, but no metric did.
+#[test]
+fn a_partition_is_a_fault_but_a_node_that_has_left_is_only_a_finding() {
+    on_loopback(|host| {
+        let guest = Guest::start(&host, &[]);
+        guest.expect(&["beamlink_cluster_examined 0"], &[]);
+        let mut members = members(&host, &["a@localhost", "b@localhost"], 60);
+        let apart = [
+            "beamlink_cluster_examined 1",
+            r#"beamlink_cluster_findings{code="partitioned",severity="fault"} 1"#,
+            r#"beamlink_cluster_fault_seconds{code="partitioned"}"#,
+        ];
+        guest.expect(&apart, &[]);
+        connect(&mut members[0], "b@localhost");
+        guest.expect(
+            &["beamlink_cluster_examined 1"],
+            &["fault\"", "fault_seconds{"],
+        );
+        members.pop().unwrap().kill9();
+        let left = r#"beamlink_cluster_findings{code="node-unknown",severity="fault"} 1"#;
+        guest.expect(&[left], &["fault_seconds{"]);
+        members.pop().unwrap().kill9();
+        guest.expect(&["beamlink_cluster_examined 0"], &[]);
+    });
+}
+
+#[test]
+fn scrapes_share_one_round_of_questions() {
+    on_loopback(|host| {
+        // A round makes at least ten calls. The node makes a few itself for a new connection.
+        const ROUND: u64 = 10;
+        let guest = Guest::start(&host, &[]);
+        let _member = members(&host, &["a@localhost"], 60);
+        host.until(|| guest.value("beamlink_peers "), 1);
+        let before = guest.value(CALLS);
+        assert!(before < ROUND, "/metrics has asked the member");
+        thread::scope(|scope| {
+            for _ in 0..8 {
+                scope.spawn(|| guest.get("/metrics/cluster"));
+            }
+        });
+        let after = guest.value(CALLS);
+        assert!(after > before, "the member was not asked");
+        // The page's questions would be repeated after two seconds.
+        thread::sleep(Duration::from_secs(3));
+        assert!(guest.value(CALLS) < after + ROUND);
+    });
+}
+
+/// The series of a silent peer ended before Prometheus had seen it twice.
+#[test]
+fn a_peer_that_was_dropped_for_silence_is_counted_and_stays_a_fault() {
+    on_loopback(|host| {
+        let guest = Guest::start(&host, &["--net-ticktime", "4"]);
+        assert_eq!(guest.value("dist_tick_timeouts_total"), 0);
+        let members = members(&host, &["a@localhost"], 4);
+        members[0].freeze();
+        host.until(|| guest.value("dist_tick_timeouts_total") > 0, true);
+        guest.expect(&[r#"fault_seconds{code="dist-port-dropped"}"#], &[]);
+    });
+}
