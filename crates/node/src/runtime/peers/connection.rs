@@ -209,6 +209,11 @@ impl Connection {
         }
     }
 
+    /// Returns whether [`Connection::room`] would return at once.
+    pub(crate) fn has_room(&self) -> bool {
+        self.outbox.has_room()
+    }
+
     /// Waits until a process may add frames.
     pub(crate) async fn room(&self) -> Result<(), Refused> {
         self.outbox.room().await
@@ -409,4 +414,77 @@ impl Connection {
 /// Returns whole milliseconds, as the clocks of connections count them.
 pub(super) fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+    use std::task::{Context, Poll};
+
+    use super::*;
+    use crate::dist::Control;
+    use crate::term::{Atom, Term};
+
+    /// A peer that reads as fast as we write.
+    #[derive(Debug)]
+    struct Sink;
+
+    impl WriteHalf for Sink {
+        fn try_write(&self, pieces: &[IoSlice<'_>]) -> io::Result<usize> {
+            Ok(pieces.iter().map(|piece| piece.len()).sum())
+        }
+
+        fn poll_writable(&self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+            Poll::Ready(Ok(()))
+        }
+
+        fn shutdown(&self) -> io::Result<()> {
+            Ok(())
+        }
+
+        fn local_addr(&self) -> io::Result<SocketAddr> {
+            Err(io::ErrorKind::Unsupported.into())
+        }
+    }
+
+    /// The sender and the writer task kept their thread busy, so the replies to small calls stayed
+    /// unread for several MiB.
+    #[tokio::test]
+    async fn tokio_polls_its_sockets_while_a_large_signal_is_sent() {
+        let info = PeerInfo {
+            name: "peer@host".parse().unwrap(),
+            creation: 1,
+            hidden: false,
+            flags: Flags::OFFERED,
+            address: ([127, 0, 0, 1], 1).into(),
+            dialled: true,
+        };
+        let from = Pid {
+            node: Atom::new("own@host").unwrap(),
+            id: 1,
+            serial: 0,
+            creation: 1,
+        };
+        let (id, ticktime, now) = (AttemptId(1), Duration::from_secs(60), Instant::now());
+        let connection = Connection::new(id, info, Box::new(Sink), ticktime, now, from.clone());
+        let connection = Arc::new(connection);
+        let (writer, sender) = (connection.clone(), connection.clone());
+        tokio::spawn(async move { writer.write_all().await });
+        let sending = tokio::spawn(async move {
+            let to = from.clone();
+            let control = Control::SendSender { from, to };
+            let binary = Term::Binary(vec![7; 16 << 20].into());
+            let sent = sender.signal_with_room(&control, Some(&binary), When::Soon);
+            sent.await.unwrap();
+        });
+        let mut written = 0;
+        while !sending.is_finished() {
+            // tokio resumes this task only after it has polled its sockets.
+            tokio::task::yield_now().await;
+            let before = std::mem::replace(&mut written, connection.traffic().1);
+            assert!(written - before < 1 << 20, "{before} to {written}");
+        }
+        sending.await.unwrap();
+        assert!(written > 15 << 20, "{written}");
+    }
 }

@@ -52,7 +52,7 @@ impl Connection {
 
     /// Sends a signal of a process. Waits while the outbox is full. A large signal is sent in fragments, so that small signals of
     /// other processes can be sent between them.
-    pub(super) async fn signal_with_room(
+    pub(in crate::runtime) async fn signal_with_room(
         self: &Arc<Self>,
         control: &Control,
         payload: Option<&dyn Encode>,
@@ -278,6 +278,11 @@ impl Rest {
 
     async fn send_all(&mut self) -> Result<(), Refused> {
         while let Some(pieces) = &mut self.pieces {
+            if !self.connection.has_room() {
+                // Let tokio poll its sockets and timers. While the peer reads fast, this task and
+                // the writer task keep waking each other, and replies would stay unread meanwhile.
+                tokio::task::yield_now().await;
+            }
             self.connection.room().await?;
             match pieces.next() {
                 Some((head, body)) => self.connection.push_piece(&head, body)?,
