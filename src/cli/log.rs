@@ -98,7 +98,8 @@ impl Scribe {
         let taken = lines.clone();
         std::thread::Builder::new()
             .name("log".to_owned())
-            .spawn(move || taken.write_out(to))?;
+            .spawn(move || taken.write_out(to))
+            .map_err(super::threads::refused)?;
         Ok(Scribe(lines))
     }
 

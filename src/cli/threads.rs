@@ -37,6 +37,14 @@ fn workers(variable: Option<&OsStr>, cores: usize) -> io::Result<usize> {
     })
 }
 
+/// Adds what happened and what to do to the `error` with which the system refused a thread.
+pub(super) fn refused(error: io::Error) -> io::Error {
+    io::Error::other(format!(
+        "cannot start a thread: {error}; raise the limit on processes (ulimit -u, TasksMax=, a \
+         container's pids limit) or on memory"
+    ))
+}
+
 /// Makes the command exit with a message if its main thread cannot start another one. tokio and
 /// `thread::spawn` report that only by a panic.
 pub(super) fn exit_if_refused() {
@@ -47,10 +55,7 @@ pub(super) fn exit_if_refused() {
         }
         // Try to start a thread, because a panic has no type that would tell its cause.
         match thread::Builder::new().spawn(|| ()) {
-            Err(error) => console::error(format_args!(
-                "cannot start a thread: {error}; raise the limit on processes (ulimit -u, \
-                 TasksMax=, a container's pids limit) or on memory"
-            )),
+            Err(error) => console::error(refused(error)),
             Ok(_) if is_building_runtime() => {
                 let cause = panic.payload_as_str().unwrap_or_default();
                 console::error(format_args!("cannot start the worker threads: {cause}"));

@@ -11,8 +11,8 @@ use crate::cli::join::{Join, LONG};
 /// Gives each thread a stack of 1 GiB.
 const STACK: (&str, &str) = ("RUST_MIN_STACK", "1073741824");
 
-/// Returns beamlink with address space for only so many [`STACK`]s. Unlike a limit on processes,
-/// that also binds root, and does not depend on the user's other processes.
+/// Returns a beamlink whose address space fits only `threads` stacks of [`STACK`]. Unlike a limit
+/// on processes, this one applies to root, and does not count the user's other processes.
 fn with_room_for(threads: u64) -> Command {
     let mut command = Command::new("prlimit");
     let limit = format!("--as={}:", (threads << 30) + (900 << 20));
@@ -41,7 +41,8 @@ fn a_command_exits_with_a_message_if_its_threads_cannot_start() {
         (3, format!("epmd --epmd-port {port}")),
         (1, format!("doctor --only nodes a@127.0.0.1={port}")),
         (1, format!("validate --expect 1 a@127.0.0.1={port}")),
-        (0, format!("ping a@127.0.0.1={port}")),
+        // The first thread is that of the log.
+        (0, format!("epmd --epmd-port {port}")),
     ] {
         let mut command = with_room_for(threads);
         command.args(words.split(' ')).env_clear().envs([
