@@ -16,9 +16,8 @@ mod allocator {
 
     pub(super) fn release_in_background() {
         // Start jemalloc's background thread. Without it, jemalloc returns unused memory to the
-        // system only while the program allocates other memory.
-        // Allow only one such thread. If jemalloc cannot start a further one, it tries again
-        // without a pause, and writes a line to stderr each time.
+        // system only while the program allocates other memory. Allow only one such thread: if
+        // jemalloc cannot start another, it retries in a loop, and writes to stderr each time.
         let started = max_background_threads::write(1).and(background_thread::write(true));
         if let Err(error) = started {
             tracing::debug!(%error, "unused memory will be released late");

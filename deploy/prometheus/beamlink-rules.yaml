@@ -28,7 +28,7 @@ groups:
         annotations:
           summary: "A node and {{ $labels.instance }} do not have the same cookie"
       - alert: BeamlinkPeerSilent
-        # A peer is dropped after 75 s of silence. Its own series ends then, often between scrapes.
+        # Count the dropped peers, because a silent peer's own series often ends between scrapes.
         expr: increase(dist_tick_timeouts_total[10m]) > 0
         labels: {severity: warning}
         annotations:
@@ -60,7 +60,7 @@ groups:
           summary: "A process on {{ $labels.instance }} is slower than those who send to it"
       # The alerts below need /metrics/cluster, as in prometheus.yaml.
       - alert: BeamlinkClusterFails
-        # The cluster is apart, or a store does not work. A restart causes such faults for seconds.
+        # The cluster is split, or a store does not work. Wait, because a restart causes that, too.
         # The limits are just below whole minutes, so that jitter does not cost another scrape.
         expr: >-
           (beamlink_cluster_fault_seconds{code=~"partitioned|overlapping-partition|missing-edge"}

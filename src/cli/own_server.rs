@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 use super::http_get::{Answer, HttpGetError, get_blocking};
 use super::settings::http_address;
 
-/// The ports of `deploy/systemd/beamlink.service` and of the image, in the order of their trial.
+/// The port of `deploy/systemd/beamlink.service`, which is tried first, and that of the image.
 const PORTS: [u16; 2] = [4364, 4000];
 
 /// The answer of a beamlink node.
@@ -60,8 +60,8 @@ fn first_of<T: DeserializeOwned>(
             },
             Err(error) => {
                 failures.push(error.to_string());
-                // Stop at a silent server. It may be a frozen beamlink, for which another one must
-                // not answer.
+                // Do not try the next port after a timeout. This server may be a frozen beamlink,
+                // and another node's answer would hide that.
                 if is_timeout(&error) {
                     break;
                 }

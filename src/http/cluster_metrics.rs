@@ -17,8 +17,8 @@ use super::metrics::respond;
 use super::past::found;
 use crate::lock::Lock;
 
-/// If two scrapes are further apart, nobody knows whether a fault has lasted between them.
-/// Prometheus regards a series as ended after the same time.
+/// Durations start again after a longer gap between two scrapes, because a fault may have ended
+/// meanwhile. Prometheus regards a series as ended after the same time.
 const STALE: Duration = Duration::from_secs(5 * 60);
 
 /// The state of the route.
@@ -64,8 +64,9 @@ impl Scrapes {
         let mut overview = observer.overview().await?;
         past.remove_gone(&mut overview, &answers.peers);
         let survey = Survey::from_inside(observer, &answers.peers, &overview);
-        // Detect the findings a second time instead of filtering them, because a node that has left
-        // also changes the findings about others: two hosts that are gone look like a partition.
+        // Leave the nodes that have left out of the durations, so that scaling down fires no alert.
+        // Filtering the findings would not do that, because such nodes also cause findings about
+        // the others: two hosts that are gone look like a partition.
         past.remove_left(&mut overview, &answers.peers);
         let remaining = findings(&Survey::from_inside(observer, &answers.peers, &overview));
         let is_answering_member = |peer: &Examined| {

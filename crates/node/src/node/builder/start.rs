@@ -201,8 +201,8 @@ impl NodeBuilder {
         if self.epmd_mode == EpmdMode::None && self.dist_port == 0 && self.parent.is_none() {
             return Err(StartError::NoPort);
         }
-        // This comes after the check above, because a node on this host may hold the port, and then
-        // any free one must do.
+        // Switch EPMD off only after the check above, so that no fixed port is required. A node on
+        // this host may already have the cluster's port.
         if self.epmd_mode == EpmdMode::Auto && self.nodes_use_epmd_port() {
             log!(
                 info,
