@@ -71,7 +71,8 @@ impl Visitor {
         Apply::new(Rpc::new(self.runtime(), request).reconnecting()).timeout(self.limit)
     }
 
-    /// Evaluates Elixir code on the peer, and returns its value. Use [`Term`] for any value.
+    /// Evaluates Elixir code on the peer, and returns its value. Use
+    /// [`Term`](crate::term::Term) for any value.
     ///
     /// # Errors
     /// Fails as [`Visitor::apply`] does, or if the code does not compile.
