@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use interop::{BeamNode, BeamOptions, Epmd};
+use interop::{BeamNode, BeamOptions, BeamlinkOptions, Epmd};
 
 use crate::harness::{
     COOKIE, ENCRYPTED, EPMD_PORT, LONG_LIMIT, Network, lists, logged_nothing, on_ground, ready,
@@ -104,7 +104,7 @@ fn a_guest_that_is_restarted_again_and_again_resets_no_store() {
         let (mut nodes, before) = stores(&ground);
         let folder = std::env::temp_dir().join(format!("beamlink-restarts-{}", std::process::id()));
         let options = || {
-            let options = ENCRYPTED.of_beamlink(ground.beamlink(0));
+            let options = ENCRYPTED.of_beamlink(unprotecting(&ground));
             options.args(&["--state-dir", folder.to_str().unwrap()])
         };
         let guest = ground.guest(0);
@@ -148,7 +148,7 @@ fn a_guest_that_comes_back_under_new_names_resets_no_store() {
         let begin = Instant::now();
         for life in 0.. {
             let name = format!("zz_maint_life{life}@node0");
-            let options = ENCRYPTED.of_beamlink(ground.beamlink(0));
+            let options = ENCRYPTED.of_beamlink(unprotecting(&ground));
             let beamlink = interop::Beamlink::start(options.args(&["--name", &name]));
             // On a busy machine, the first runs are too short to connect.
             std::thread::sleep(Duration::from_millis(700 + 50 * life));
@@ -163,6 +163,11 @@ fn a_guest_that_comes_back_under_new_names_resets_no_store() {
             assert_eq!(node.value("Fixture.ExESDB.Store.state()"), before);
         }
     });
+}
+
+/// Returns the options of a guest on the first host that leaves the defect as it is.
+pub(crate) fn unprotecting(ground: &Network) -> BeamlinkOptions<'_> {
+    ground.beamlink(0).args(&["--no-protect-exesdb"])
 }
 
 /// Three nodes that have been connected for a while, and what the store of each holds.

@@ -1,10 +1,11 @@
-//! Several guests in one cluster, with ExESDB's defect and without it.
+//! Several guests in one cluster, with ExESDB's defect and without it. They do not protect the
+//! nodes, so a broken rule resets a store.
 
 use std::time::Duration;
 
 use interop::{BeamNode, Beamlink};
 
-use crate::beam::exesdb::stores;
+use crate::beam::exesdb::{stores, unprotecting};
 use crate::harness::{
     COOKIE, ENCRYPTED, LONG_LIMIT, Network, is_event, lists, logged_nothing, on_ground, ready,
     start_strategy,
@@ -20,7 +21,7 @@ fn name(number: usize) -> String {
 }
 
 fn guest(ground: &Network, number: usize) -> Beamlink {
-    let options = ENCRYPTED.of_beamlink(ground.beamlink(0));
+    let options = ENCRYPTED.of_beamlink(unprotecting(ground));
     ready(options.args(&["--name", &name(number)]))
 }
 
@@ -81,7 +82,7 @@ fn one_of_three_guests_with_authenticated_gossip_becomes_visible() {
         }
         let _guests = [0, 1, 2].map(|number| {
             let flags = ["--authenticated-gossip", "--name", &name(number)];
-            Beamlink::start(ground.beamlink(0).args(&flags))
+            Beamlink::start(unprotecting(&ground).args(&flags))
         });
         expect(&mut nodes, 1, 2);
         expect_no_reset(&mut nodes, &before);
@@ -97,7 +98,7 @@ fn a_hidden_guest_takes_a_free_place_and_the_printed_fix_lifts_the_limit() {
         expect(&mut nodes, 1, 0);
         // It is given one node, and has to learn of the others although it is hidden.
         let options = ["--no-gossip", "--peer", nodes[0].name(), "--name", &name(1)];
-        let second = ready(ground.beamlink(0).args(&options));
+        let second = ready(unprotecting(&ground).args(&options));
         expect(&mut nodes, 1, 1);
 
         // The nodes drop the first guest, which still regards itself as the visible one.
@@ -146,7 +147,7 @@ fn a_second_guest_hides_although_an_unrelated_peer_answers_first() {
         expect(&mut nodes, 1, 0);
         nodes[0].freeze();
         let peers = ["--peer", nodes[0].name(), "--peer", unrelated.name()];
-        let options = ground.beamlink(0).args(&peers);
+        let options = unprotecting(&ground).args(&peers);
         let _second = ready(options.args(&["--no-gossip", "--name", &name(1)]));
         lists(&mut unrelated, &name(1), LONG_LIMIT);
         nodes[0].thaw();
@@ -166,7 +167,7 @@ fn a_guest_whose_cookie_is_corrected_comes_at_once_and_still_asks_first() {
         let cookie = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&cookie, "wrong").unwrap();
         let options = ["--no-gossip", "--peer", nodes[0].name(), "--name", &name(1)];
-        let options = ground.beamlink(0).args(&options);
+        let options = unprotecting(&ground).args(&options);
         let second = ready(options.args(&["--cookie-file", cookie.path().to_str().unwrap()]));
         second.wait_event(LONG_LIMIT, |event| event["reason"] == "cookie_mismatch");
         std::fs::write(&cookie, COOKIE).unwrap();
@@ -195,7 +196,7 @@ fn a_guest_asks_under_its_own_name_if_the_nodes_allow_no_other() {
                 "--name",
                 &name(number),
             ];
-            ready(ground.beamlink(0).args(&options))
+            ready(unprotecting(&ground).args(&options))
         });
         expect(&mut nodes, 1, 1);
         expect_no_reset(&mut nodes, &before);
@@ -288,7 +289,7 @@ fn a_hidden_guest_says_why_and_a_second_visible_one_is_a_fault() {
             text
         };
         let with = |number, flags: &[&str]| {
-            let options = ENCRYPTED.of_beamlink(ground.beamlink(0));
+            let options = ENCRYPTED.of_beamlink(unprotecting(&ground));
             ready(options.args(&["--name", &name(number)]).args(flags))
         };
         let doctor = ["doctor", "--only", "exesdb"];

@@ -16,6 +16,7 @@ mod name_form;
 mod obstacles;
 mod pg;
 mod program;
+mod protection;
 mod refusals;
 mod returns;
 mod terms;

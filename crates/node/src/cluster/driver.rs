@@ -382,7 +382,7 @@ impl Driver {
                 };
                 self.membership.disconnected(now, &info.name, reason);
                 if !info.hidden {
-                    self.visibility.connection_lost(&self.runtime);
+                    self.visibility.connection_lost(&self.runtime, &info.name);
                 }
             }
             // Ignore a handshake that the temporary hidden node of another guest has closed. That

@@ -95,9 +95,10 @@ pub enum Event {
         /// The library.
         library: Library,
     },
-    /// A peer has the ExESDB defect: its `ClusterMonitor` crashes on each `nodeup` and `nodedown`,
-    /// and four crashes within 6 s delete its replica. This is reported once for each node. The
-    /// event's `Display` output explains how to fix the whole cluster.
+    /// A peer has the ExESDB defect: four `nodeup` or `nodedown` events within 6 s delete its
+    /// replica, unless a guest has [protected](crate::node::NodeBuilder::protect_exesdb) it since
+    /// its start. This is reported once for each node. The event's `Display` output explains how to
+    /// fix the whole cluster.
     ExEsdbDefect {
         /// The peer.
         node: NodeName,

@@ -4,10 +4,14 @@
 //! does not exist, and crashes. Its supervisor allows three restarts in 5 s, counted in whole
 //! seconds. The fourth one restarts the system, which deletes the replica of that node.
 //!
-//! Guests share this budget through two processes on each such node, which exit by themselves.
-//! `beamlink_turn` lives for 7 s after a guest was let in. `beamlink_guest` lives while that guest
-//! is visible, and for 10 s afterwards. The supervisor's own list of restarts tells them about the
-//! events of real nodes.
+//! Before a guest becomes visible to such a node, it *protects* the node: it points the monitor to
+//! a PubSub that exists. That ends when the node restarts, so the node still counts as having the
+//! defect, and the following rules hold for it too.
+//!
+//! Guests share the budget of restarts through two processes on each such node, which exit by
+//! themselves. `beamlink_turn` lives for 7 s after a guest was let in. `beamlink_guest` lives while
+//! that guest is visible, and for 10 s afterwards. The supervisor's own list of restarts tells them
+//! about the events of real nodes.
 //!
 //! There is a second danger, with or without the defect. A node that is the only member of its
 //! store joins another node's store at any `nodeup`, and deletes its own replica for that.
@@ -71,19 +75,46 @@ pub async fn hidden_guests(runtime: &Runtime, peer: &NodeName) -> Result<Vec<Nod
     Ok(guests.map(|(guest, _)| guest).collect())
 }
 
-/// Returns whether the `ClusterMonitor` of `peer` runs and has the defect. It changes nothing.
-pub async fn has_defect(runtime: &Runtime, peer: &NodeName) -> Result<bool, RpcError> {
-    ask_one(runtime, peer, Action::Look).await
+/// The state of a `ClusterMonitor` that runs and has the defect.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Defect {
+    /// It crashes at each `nodeup` and `nodedown`.
+    Unprotected,
+    /// A guest has protected it until its node restarts.
+    Protected,
 }
 
-/// Does `action` on `peer` alone, and returns what [`has_defect`] does.
-async fn ask_one(runtime: &Runtime, peer: &NodeName, action: Action<'_>) -> Result<bool, RpcError> {
+/// Returns whether the `ClusterMonitor` of `peer` runs and has the defect. It changes nothing.
+pub async fn has_defect(runtime: &Runtime, peer: &NodeName) -> Result<bool, RpcError> {
+    Ok(defect(runtime, peer).await?.is_some())
+}
+
+/// Returns the state of the `ClusterMonitor` of `peer` if that runs and has the defect. It changes
+/// nothing.
+pub async fn defect(runtime: &Runtime, peer: &NodeName) -> Result<Option<Defect>, RpcError> {
+    let budgets = ask_one(runtime, peer, Action::Look).await?;
+    Ok(budgets.iter().find_map(|(_, budget)| budget.defect()))
+}
+
+/// Does `action` on `peer` alone, and returns its budget if it has one.
+async fn ask_one(
+    runtime: &Runtime,
+    peer: &NodeName,
+    action: Action<'_>,
+) -> Result<Vec<(NodeName, Budget)>, RpcError> {
     let gateways = Gateways::find(runtime, peer, vec![peer.clone()]).await?;
     if gateways.nodes.is_empty() {
-        return Ok(false);
+        return Ok(Vec::new());
     }
-    let budgets = gateways.ask(&gateways.nodes, action).await?;
-    Ok(budgets.iter().any(|(_, budget)| budget.is_monitor_running))
+    gateways.ask(&gateways.nodes, action).await
+}
+
+/// A guest that is visible, or is about to be.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Guest<'a> {
+    name: &'a NodeName,
+    /// Whether it protects the nodes on which it takes the turn or the place.
+    protects: bool,
 }
 
 /// What a request does on a node with the defect.
@@ -92,23 +123,28 @@ pub(crate) enum Action<'a> {
     /// Changes nothing.
     Look,
     /// Takes the turn for this guest if it is free, and with it the place if that is free.
-    TakeTurn(&'a NodeName),
+    TakeTurn(Guest<'a>),
     /// Takes the place for this guest, which is visible already, if it is free.
-    TakePlace(&'a NodeName),
+    TakePlace(Guest<'a>),
 }
 
 impl Action<'_> {
     /// Returns the script that does this. Its value is an `Option<Budget>`.
     pub(crate) fn script(self) -> Script {
         let (action, guest) = match self {
-            Action::Look => ("look", Term::nil()),
-            Action::TakeTurn(guest) => ("claim", guest.atom().clone().into()),
-            Action::TakePlace(guest) => ("hold", guest.atom().clone().into()),
+            Action::Look => ("look", None),
+            Action::TakeTurn(guest) => ("claim", Some(guest)),
+            Action::TakePlace(guest) => ("hold", Some(guest)),
         };
+        let name = guest.map(|guest| Term::Atom(guest.name.atom().clone()));
+        let protector = guest.filter(|guest| guest.protects);
+        let protection = protector.map(|guest| explanation::protection(guest.name, "this node"));
+        let or_nil = |term: Option<Term>| term.unwrap_or(Term::atom("nil"));
         let script = Script::new(include_bytes!("exesdb/budget.etf"));
         script
             .bind("Action", Term::atom(action))
-            .bind("Guest", guest)
+            .bind("Guest", or_nil(name))
+            .bind("Protection", or_nil(protection.map(Term::from)))
     }
 }
 
@@ -122,6 +158,18 @@ pub(crate) struct Budget {
     place: Place,
     /// Whether no node has come or gone for 6 s; `None` if the node cannot tell, as while it boots.
     is_quiet: Option<bool>,
+    is_protected: bool,
+    /// Whether a guest's change still waits for the node's application controller.
+    is_being_protected: bool,
+}
+
+impl Budget {
+    fn defect(&self) -> Option<Defect> {
+        self.is_monitor_running.then_some(match self.is_protected {
+            true => Defect::Protected,
+            false => Defect::Unprotected,
+        })
+    }
 }
 
 /// The place of the one guest that may be visible.
@@ -187,8 +235,8 @@ impl<'a> Gateways<'a> {
         })
     }
 
-    /// Does `action` on `nodes`, and returns the budgets of those with the defect as they were
-    /// before it.
+    /// Does `action` on `nodes`, and returns the budgets of those with the defect, with the turn
+    /// and the place as they were before it.
     ///
     /// # Errors
     /// Fails if one of the nodes does not answer.

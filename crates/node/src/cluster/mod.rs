@@ -43,7 +43,8 @@
 //! - Otherwise only one guest may be visible at a time, and any other
 //!   [joins as a hidden node](AtGuestLimit). After the visible guest leaves, the next one waits for
 //!   at least 10 s. Before the visible guest joins or [stops](crate::Node::stop_within), it waits
-//!   until no node has joined or left for 6 s.
+//!   until no node has joined or left for 6 s. It also
+//!   [protects](crate::node::NodeBuilder::protect_exesdb) each affected node before it connects.
 //! - If the BEAM refuses the request or closes hidden connections, this node waits for the
 //!   [`guard`](MembershipConfig::guard) time of 10 s. That time counts from its start, or from the
 //!   end of its previous run if a
@@ -54,7 +55,8 @@
 //!
 //! An answer counts only for the BEAM that gave it and for the nodes that it lists. Before this
 //! node connects to any other BEAM, it asks a connected node that lists that BEAM, or else the BEAM
-//! itself. It also asks again whenever it loses its last visible connection to a cluster's ExESDB.
+//! itself. It also asks again whenever it loses its last visible connection to a cluster's ExESDB,
+//! and before it reconnects to a lost ExESDB node, which may have restarted.
 //!
 //! The node asks configured peers and the first peers whose heartbeats it receives. Its own
 //! heartbeats announce the temporary hidden node, so that libcluster nodes connect to that node and

@@ -55,6 +55,7 @@ pub struct NodeBuilder {
     pub(crate) peer_port: Option<u16>,
     hidden: bool,
     at_guest_limit: AtGuestLimit,
+    protects_exesdb: bool,
     pub(crate) peers: Vec<(NodeName, Option<u16>)>,
     /// Where to look for peers that are not at the host in their name.
     peer_hosts: Vec<(NodeName, String)>,
@@ -96,6 +97,7 @@ impl NodeBuilder {
             peer_port: None,
             hidden: false,
             at_guest_limit: AtGuestLimit::default(),
+            protects_exesdb: true,
             peers: Vec::new(),
             peer_hosts: Vec::new(),
             net_ticktime: Duration::from_secs(60),
@@ -248,6 +250,22 @@ impl NodeBuilder {
     /// [`Event::Hidden`](cluster::Event::Hidden).
     pub fn at_guest_limit(mut self, choice: AtGuestLimit) -> NodeBuilder {
         self.at_guest_limit = choice;
+        self
+    }
+
+    /// Sets whether this node protects ExESDB nodes from the defect by which nodes that join or
+    /// leave erase the store. The default is `true`.
+    ///
+    /// Before each visible connection to a node with the defect, this node sets the application
+    /// key `:phoenix_pubsub, :name` there to `:ex_esdb_diagnostics`, unless the key is set. Both
+    /// nodes log that. The setting lasts until that node restarts, also if this node leaves. A
+    /// hidden node changes nothing. `docs/SAFETY.md` describes the lasting fix.
+    ///
+    /// ```
+    /// let builder = beamlink::Node::builder("zz_maint_app@host").protect_exesdb(false);
+    /// ```
+    pub fn protect_exesdb(mut self, protect: bool) -> NodeBuilder {
+        self.protects_exesdb = protect;
         self
     }
 

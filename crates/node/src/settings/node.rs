@@ -27,6 +27,7 @@ pub struct NodeSettings {
     pub cookie: Cookie,
     pub hidden: bool,
     pub force_visible: bool,
+    pub protects_exesdb: bool,
     pub net_ticktime: Duration,
     /// `None` to neither send heartbeats nor listen for them.
     pub gossip: Option<Gossip>,
@@ -70,6 +71,7 @@ impl NodeSettings {
         let (name, own_hosts) = from.name(&peers, &discover)?;
         let hidden = from.with_default(&table::HIDDEN, resolve::switch)?;
         let force_visible = from.with_default(&table::FORCE_VISIBLE, resolve::switch)?;
+        let protects_exesdb = !from.with_default(&table::NO_PROTECT_EXESDB, resolve::switch)?;
         let net_ticktime =
             from.with_default(&table::NET_TICKTIME, resolve::parsed::<NonZeroU16>)?;
         let gossip = if from.with_default(&table::NO_GOSSIP, resolve::switch)? {
@@ -117,6 +119,7 @@ impl NodeSettings {
             cookie,
             hidden,
             force_visible,
+            protects_exesdb,
             net_ticktime: Duration::from_secs(net_ticktime.get().into()),
             gossip,
             is_gossip_authenticated,
@@ -161,6 +164,7 @@ impl NodeSettings {
             .dist_port(self.dist_port.unwrap_or(0))
             .hidden(self.hidden)
             .at_guest_limit(at_guest_limit)
+            .protect_exesdb(self.protects_exesdb)
             .net_ticktime(self.net_ticktime);
         if let Some(port) = self.peer_port {
             builder = builder.peer_port(port);

@@ -166,6 +166,17 @@ pub const FORCE_VISIBLE: Setting = Setting {
     help: "Be visible beside other guests even if that can make ExESDB erase its store",
 };
 
+pub const NO_PROTECT_EXESDB: Setting = Setting {
+    key: "no_protect_exesdb",
+    flag: "no-protect-exesdb",
+    shape: Shape::Switch,
+    env: &["BEAMLINK_NO_PROTECT_EXESDB"],
+    default: Some("false"),
+    expects: A_SWITCH,
+    heading: NODE,
+    help: "Do not set the application key that protects ExESDB nodes from their defect",
+};
+
 pub const NET_TICKTIME: Setting = Setting {
     key: "net_ticktime",
     flag: "net-ticktime",
@@ -760,6 +771,7 @@ pub const ALL: Groups = &[
         &COOKIE_FILE,
         &HIDDEN,
         &FORCE_VISIBLE,
+        &NO_PROTECT_EXESDB,
         &NET_TICKTIME,
         &NO_GOSSIP,
     ],

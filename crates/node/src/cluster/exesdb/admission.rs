@@ -13,6 +13,8 @@
 //! | `meet` | after a `nodeup` | takes the place, because a restarted node has forgotten it |
 //! | `objection_to_leaving` | before the guest stops | looks |
 //!
+//! Taking the turn or the place also protects the node, unless the user has turned that off.
+//!
 //! # Example
 //! | time | what happens | answer |
 //! |---|---|---|
@@ -33,14 +35,14 @@ use tokio::time::Instant;
 
 use super::decision::{Decision, decide, is_quiet, split};
 use super::store::listed;
-use super::{Action, Gateways, LIMIT, ask_one, call};
+use super::{Action, Budget, Gateways, Guest, LIMIT, ask_one, call, explanation};
 use crate::cluster::Event;
 use crate::cluster::config::AtGuestLimit;
 use crate::cluster::visibility::{self, Admission, Visibility};
 use crate::lock::Lock;
 use crate::otp::erpc::RpcError;
 use crate::runtime::{PeerInfo, Runtime};
-use crate::{NodeName, is_of_guest};
+use crate::{NodeName, is_of_guest, log};
 
 /// After so many seconds, a node has booted and met the others of its cluster even on a busy host.
 const SETTLED: u64 = 60;
@@ -54,6 +56,7 @@ const STAYING: &str = "staying for a few seconds, so that ExESDB stays within it
 /// The rules for guests in a cluster with ExESDB.
 pub(crate) struct ExEsdb {
     at_limit: AtGuestLimit,
+    protects: bool,
     seen: Mutex<Seen>,
 }
 
@@ -63,6 +66,7 @@ struct Seen {
     had_defect: bool,
     /// The nodes whose defect was reported.
     reported: HashSet<NodeName>,
+    is_protection_logged: bool,
     /// The visible nodes of the cluster, and since when every answer has named exactly these.
     cluster: Option<(Vec<NodeName>, Instant)>,
 }
@@ -102,17 +106,25 @@ impl Admission for ExEsdb {
             // that, a busy code server may have stalled the boot of a node, so that time must not
             // count.
             let (is_alone, is_steady) = (nodes.len() == 1, self.is_steady(&nodes));
+            // Leave the silent nodes out of an admission. Such a node may be down, and would then
+            // return with a permission although nobody has protected it.
+            let mut admitted = nodes;
+            admitted.retain(|node| !gateways.silent.contains(node));
             // Admit the guest at once if one of these nodes already lists it as visible. A BEAM may
             // have dialled the guest while no node could be asked, and then it is too late to hide.
             if visibility.is_listed(node, &gateways.nodes).await {
-                return Ok(Admitted(nodes));
+                if self.protects {
+                    // Protect new and restarted nodes before they see the guest. Ignore a failure,
+                    // because `meet` tries again.
+                    let action = Action::TakePlace(self.guest(node));
+                    let budgets = gateways.ask(&gateways.nodes, action).await;
+                    self.log_protection(node, &budgets.unwrap_or_default());
+                }
+                return Ok(Admitted(admitted));
             }
             Ok(
-                match self
-                    .take_turn(&gateways, node.name(), is_alone, is_steady)
-                    .await?
-                {
-                    Decision::Enter => Admitted(nodes),
+                match self.take_turn(&gateways, node, is_alone, is_steady).await? {
+                    Decision::Enter => Admitted(admitted),
                     Decision::Wait => Wait(match gateways.silent.as_slice() {
                         [] => format!(
                             "{WAITING}: a node joined or left in the last 10 s, or has not joined \
@@ -132,10 +144,14 @@ impl Admission for ExEsdb {
         // that has started after us does not know yet that this guest is visible.
         let action = match peer.hidden {
             true => Action::Look,
-            false => Action::TakePlace(node.name()),
+            false => Action::TakePlace(self.guest(node)),
         };
         Box::pin(async move {
-            let has_defect = ask_one(node, &peer.name, action).await == Ok(true);
+            let budgets = ask_one(node, &peer.name, action).await.unwrap_or_default();
+            if !peer.hidden {
+                self.log_protection(node, &budgets);
+            }
+            let has_defect = budgets.iter().any(|(_, budget)| budget.defect().is_some());
             let (mut seen, node) = (self.seen.lock().unpoisoned(), peer.name.clone());
             seen.had_defect |= has_defect;
             let is_news = has_defect && seen.reported.insert(node.clone());
@@ -158,20 +174,46 @@ impl Admission for ExEsdb {
 }
 
 impl ExEsdb {
-    pub(crate) fn new(at_limit: AtGuestLimit) -> ExEsdb {
+    /// Creates the rules. `protects` says whether the guest protects the nodes with the defect.
+    pub(crate) fn new(at_limit: AtGuestLimit, protects: bool) -> ExEsdb {
         let seen = Mutex::default();
-        ExEsdb { at_limit, seen }
+        ExEsdb {
+            at_limit,
+            protects,
+            seen,
+        }
     }
 
-    /// Decides whether `guest` may become visible. Before it returns `Enter`, it takes the turn for
-    /// `guest` on all `gateways` that have the defect.
+    fn guest<'a>(&self, node: &'a Runtime) -> Guest<'a> {
+        let (name, protects) = (node.name(), self.protects);
+        Guest { name, protects }
+    }
+
+    /// Logs once that the guest `node` protects nodes, if one of the `budgets` shows that.
+    fn log_protection(&self, node: &Runtime, budgets: &[(NodeName, Budget)]) {
+        let mut budgets = budgets.iter();
+        if self.protects
+            && budgets.any(|(_, budget)| budget.is_protected || budget.is_being_protected)
+            && !std::mem::replace(
+                &mut self.seen.lock().unpoisoned().is_protection_logged,
+                true,
+            )
+        {
+            let nodes = "each ExESDB node and gateway where it is unset";
+            log!(warn, "{}", explanation::protection(node.name(), nodes));
+        }
+    }
+
+    /// Decides whether the guest `node` may become visible. Before it returns `Enter`, it takes the
+    /// turn for `node` on all `gateways` that have the defect.
     async fn take_turn(
         &self,
         gateways: &Gateways<'_>,
-        guest: &NodeName,
+        node: &Runtime,
         is_alone: bool,
         is_steady: bool,
     ) -> Result<Decision, RpcError> {
+        let guest = self.guest(node);
         // Ask the nodes for their budgets and their replicas. Only nodes with the defect have a
         // budget, which says whether they can survive another arrival or departure.
         let (budgets, replicas) = tokio::try_join!(
@@ -185,7 +227,7 @@ impl ExEsdb {
             is_alone && !is_steady && replicas.iter().any(|(_, node)| node.uptime < SETTLED);
         let mut silent = gateways.silent.iter();
         let is_incomplete = silent.any(|node| !budgets.is_empty() || !is_of_guest(node.name()));
-        let mut result = match decide(&budgets, is_steady, guest, self.at_limit) {
+        let mut result = match decide(&budgets, is_steady, guest.name, self.at_limit) {
             _ if is_new && !budgets.is_empty() => Decision::Wait,
             // Do not enter while a node is silent. If it is frozen, it will handle all the events
             // that it has missed within a moment, and it may be one side of a split store.
@@ -200,7 +242,8 @@ impl ExEsdb {
         for nodes in [first, rest] {
             if result == Decision::Enter && !nodes.is_empty() {
                 let budgets = gateways.ask(nodes, Action::TakeTurn(guest)).await?;
-                result = decide(&budgets, is_steady, guest, self.at_limit);
+                self.log_protection(node, &budgets);
+                result = decide(&budgets, is_steady, guest.name, self.at_limit);
             }
         }
         Ok(result)

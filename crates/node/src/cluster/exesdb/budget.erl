@@ -1,11 +1,13 @@
 %% Tells whether this node has the defect of ExESDB's ClusterMonitor, and how guests use its
-%% restart budget. Evaluated with two variables:
+%% restart budget. Evaluated with three variables:
 %%
-%%   Action  `look' changes nothing. `claim' takes the turn to become visible, and with it the
-%%           place of the visible guest. `hold' takes only that place.
-%%   Guest   the name of the guest that asks
+%%   Action      `look' changes nothing. `claim' takes the turn to become visible, and with it the
+%%               place of the visible guest. `hold' takes only that place.
+%%   Guest       the name of the guest that asks
+%%   Protection  `nil', or the line to log if `hold' or a successful `claim' protects this node
 %%
-%% Returns `nil' without the defect, and otherwise the map at the end, as it was before the action.
+%% Returns `nil' without the defect, and otherwise the map at the end. Its turn and its place are
+%% those from before the action.
 
 %% Spawns a process under a name. Returns false if the name is taken.
 Start = fun(Name, Run) ->
@@ -74,18 +76,43 @@ Act = fun
         false
 end,
 
-PubSub = case application:get_env(phoenix_pubsub, name, nil) of
-    nil -> 'Elixir.ExESDBGater.PubSub';
-    Configured -> Configured
+Setting = fun() -> application:get_env(phoenix_pubsub, name, nil) end,
+
+%% Points the monitor to a PubSub that ExESDB starts, and waits up to 300 ms for that. A process of
+%% its own makes the change, so that it is logged even if the application controller answers later.
+Protect = fun() ->
+    Start(beamlink_protection, fun() ->
+        application:set_env(phoenix_pubsub, name, ex_esdb_diagnostics, [{timeout, infinity}]),
+        logger:warning("~ts", [Protection])
+    end),
+    Reference = monitor(process, beamlink_protection),
+    Timer = erlang:start_timer(300, self(), unprotected),
+    receive {'DOWN', Reference, _, _, _} -> ok; {timeout, Timer, _} -> ok end
 end,
 
-%% ExESDB starts `ex_esdb_system' itself, so that name is right even while the node boots.
-case PubSub =:= ex_esdb_system orelse is_atom(PubSub) andalso is_pid(whereis(PubSub)) of
+%% A node whose code server is slow gets this script too, although it may have no gateway.
+HasGateway = is_pid(Monitor) orelse application:get_key(ex_esdb_gater, vsn) =/= undefined,
+
+IsFixed = case Setting() of
+    %% Only guests set this name, and it lasts only until the node restarts.
+    ex_esdb_diagnostics -> false;
+    %% ExESDB starts `ex_esdb_system' itself, so that name is right even while the node boots.
+    ex_esdb_system -> true;
+    nil -> is_pid(whereis('Elixir.ExESDBGater.PubSub'));
+    PubSub -> is_atom(PubSub) andalso is_pid(whereis(PubSub))
+end,
+
+case IsFixed of
     true ->
         nil;
     false ->
         Before = Place(),
         IsTurnTaken = Act(Action),
+        MayProtect = Protection =/= nil andalso Action =/= look andalso not IsTurnTaken,
+        MayProtect andalso HasGateway andalso Setting() =:= nil andalso Protect(),
         #{is_monitor_running => is_pid(Monitor), is_turn_taken => IsTurnTaken, place => Before,
-          is_quiet => IsQuiet()}
+          is_protected => Setting() =:= ex_esdb_diagnostics,
+          is_being_protected => is_pid(whereis(beamlink_protection)),
+          %% A guest that is visible already does not wait for quiet, so save it that call.
+          is_quiet => case Action of hold -> nil; _ -> IsQuiet() end}
 end.

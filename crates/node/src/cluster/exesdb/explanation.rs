@@ -3,16 +3,27 @@
 use std::fmt;
 
 use super::{FIX, fix_command};
+use crate::NodeName;
 use crate::cluster::Event;
 
 /// Returns the warning about ExESDB's defect. It ends with `way`, which tells the user how to fix
 /// the running nodes.
 pub(in crate::cluster) fn defect_warning(way: &str) -> String {
     format!(
-        "set {FIX} in the environment of every ExESDB node and gateway: without it, four nodes \
-         that join or leave within 6 s erase the store, and only one guest can be visible. A node \
-         deletes its replica when it stops, so export the store before you restart one. To fix the \
-         running nodes until they restart, {way}"
+        "set {FIX} in the environment of every ExESDB node and gateway: without it, only one guest \
+         can be visible, and four nodes that join or leave within 6 s erase the replica of each \
+         node that no guest has protected since its start. Restart a node only by section 6 of \
+         docs/EXESDB.md. To fix the running nodes until they restart, {way}"
+    )
+}
+
+/// Returns the line for the log which says that `guest` protects `nodes`.
+pub(super) fn protection(guest: &NodeName, nodes: &str) -> String {
+    format!(
+        "the beamlink guest {guest} sets :phoenix_pubsub, :name to :ex_esdb_diagnostics on \
+         {nodes}, because ExESDB's ClusterMonitor needs that key to survive nodes that join or \
+         leave. The setting lasts until the node restarts; the lasting fix is {FIX}. The guest's \
+         flag --no-protect-exesdb turns this off"
     )
 }
 

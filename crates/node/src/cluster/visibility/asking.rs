@@ -9,18 +9,18 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::hidden_node::HiddenNode;
-use super::state::{AskAs, Next};
-use super::{ATTEMPTS, PeerAnswer, Visibility, is_refusal, kind_of, pause};
+use super::state::{AskAs, Next, State};
+use super::{ATTEMPTS, LATE_ANSWER, PeerAnswer, Visibility, is_refusal, kind_of, pause};
 use crate::cluster::{Event, RefusalKind, is_beam, mesh};
 use crate::dist::HandshakeError;
 use crate::lock::Lock;
 use crate::otp::erpc::RpcError;
 use crate::runtime::{DialError, HandshakeFailure, IfAlive, PeerAddress, Runtime};
 use crate::throttle::log_throttled;
-use crate::{NodeName, log};
+use crate::{NodeName, log, task};
 
 /// How long a connected member may take to answer for a new node. After that, the new node itself
-/// is asked.
+/// is asked too.
 pub(super) const SECOND_HAND: Duration = Duration::from_millis(500);
 /// How long the hidden node waits for the dial of a peer that has answered it with `nok`.
 const AFTER_NOK: Duration = Duration::from_millis(500);
@@ -107,7 +107,7 @@ impl Visibility {
 
     /// Does the work of [`Visibility::dial_and_ask`], and reconnects a few times if necessary.
     async fn dial(
-        &self,
+        self: &Arc<Self>,
         peer: &NodeName,
         address: PeerAddress,
         name: AskAs,
@@ -205,23 +205,40 @@ impl Visibility {
         Err(nok)
     }
 
-    /// Asks a connected member about `peer`, and waits at most `SECOND_HAND` for the answer.
-    pub(super) async fn ask_second_hand(&self, peer: &NodeName) {
-        let _ = timeout(SECOND_HAND, self.ask_member_about(peer)).await;
+    /// Asks a connected member about `peer`, and waits at most `SECOND_HAND` for the answer. The
+    /// question stays open for `LATE_ANSWER`, because a distant member may be the only node that
+    /// can answer for a peer behind a firewall.
+    pub(super) async fn ask_second_hand(self: &Arc<Self>, peer: &NodeName) {
+        let Some(member) = self.member_other_than(peer) else {
+            return;
+        };
+        let (this, peer) = (self.clone(), peer.clone());
+        let question = task::spawn(async move {
+            let asked = this.unless_permitted(&peer, this.ask_about(&member, &peer));
+            let _ = timeout(LATE_ANSWER, asked).await;
+        });
+        let _ = timeout(SECOND_HAND, question).await;
     }
 
-    /// Picks a connected member at random and, if it lists `peer`, asks it again whether this node
-    /// may be visible. The new answer then covers `peer` too.
-    async fn ask_member_about(&self, peer: &NodeName) -> Option<()> {
-        let node = self.node.upgrade()?;
-        let mut members = node.peers();
-        members.retain(|info| !info.hidden && info.name.is_of_member());
+    /// Picks a connected member at random that may answer for `peer`. It skips `peer` itself, whose
+    /// connection is dead if it dials again.
+    fn member_other_than(&self, peer: &NodeName) -> Option<NodeName> {
+        let mut members = self.node.upgrade()?.peers();
+        members.retain(|info| !info.hidden && info.name.is_of_member() && info.name != *peer);
         members.retain(|info| self.state.borrow().may_answer_for_others(&info.name));
-        let member = &members.choose(&mut rand::rng())?.name;
+        Some(members.choose(&mut rand::rng())?.name.clone())
+    }
+
+    /// Asks `member` again whether this node may be visible, if it lists `peer`. The new answer
+    /// then covers `peer` too.
+    async fn ask_about(&self, member: &NodeName, peer: &NodeName) -> Result<(), RpcError> {
+        let node = self.node.upgrade();
+        let node = node.ok_or_else(|| RpcError::NoConnection(member.clone()))?;
         if !mesh::nodes_of(&node, member).await.contains(peer) {
-            return None;
+            return Ok(());
         }
-        self.ask(&node, member, PeerAddress::Unknown).await.ok()
+        let _asking = Asking::about(self, peer);
+        self.ask(&node, member, PeerAddress::Unknown).await
     }
 
     /// Returns the lock for connections to `peer` under our own name.
@@ -355,18 +372,38 @@ impl Visibility {
     }
 }
 
-/// A guard that marks a peer as being asked until the guard is dropped.
-struct Asking<'a>(&'a Visibility, &'a NodeName);
+/// A guard that marks a question to a peer, or about it, as open until the guard is dropped.
+struct Asking<'a> {
+    visibility: &'a Visibility,
+    peer: &'a NodeName,
+    end: fn(&mut State, &NodeName),
+}
 
 impl<'a> Asking<'a> {
     fn begin(visibility: &'a Visibility, peer: &'a NodeName) -> Asking<'a> {
         visibility.update(|state, _| state.begin_asking(peer));
-        Asking(visibility, peer)
+        let end = State::end_asking;
+        Asking {
+            visibility,
+            peer,
+            end,
+        }
+    }
+
+    fn about(visibility: &'a Visibility, peer: &'a NodeName) -> Asking<'a> {
+        visibility.update(|state, _| state.begin_asking_about(peer));
+        let end = State::end_asking_about;
+        Asking {
+            visibility,
+            peer,
+            end,
+        }
     }
 }
 
 impl Drop for Asking<'_> {
     fn drop(&mut self) {
-        self.0.update(|state, _| state.end_asking(self.1));
+        self.visibility
+            .update(|state, _| (self.end)(state, self.peer));
     }
 }

@@ -17,7 +17,8 @@
 //! - A node *restricts* guests if it runs ExESDB or its gateway, which limits when a guest may
 //!   connect or leave.
 //! - An *admission* is the answer of such a cluster that this node may become visible now.
-//! - A peer is *permitted* if this node may connect to it without another question.
+//! - A peer is *permitted* if this node may connect to it without another question. A permission
+//!   *lapses* if the peer may have restarted since its answer.
 //! - This node is *decided* while it is visible or has had to hide.
 //! - This node *seeks* if it expects a peer that it can ask: it has discovery, configured peers or
 //!   a parent, or it has just restarted.
@@ -221,6 +222,9 @@ impl Visibility {
             return Err(DialError::Stopped { peer: peer.clone() });
         }
         self.confirm_admission().await;
+        if !self.running_node(peer)?.is_connected(peer) {
+            self.update(|state, now| state.connecting(now, peer));
+        }
         let asking = async {
             if let Some(error) = self.update(|state, now| state.take_unreported(now, peer)) {
                 return Err(error);
@@ -254,6 +258,7 @@ impl Visibility {
         if self.config.seeks {
             let _ = timeout_at(self.begun + ANSWER, self.wait_for(State::has_answer)).await;
         }
+        self.update(|state, now| state.connecting(now, peer));
         self.confirm_admission().await;
         if !self.state.borrow().asks_caller(Instant::now(), peer) {
             // The peer itself is not asked. Before refusing it, ask a connected member that lists
@@ -261,6 +266,7 @@ impl Visibility {
             // peer, and it does not hear our heartbeats, only a member can ever answer for it.
             if !self.state.borrow().accepts(Instant::now(), peer) {
                 self.ask_second_hand(peer).await;
+                self.wait_for_member(peer, deadline).await;
             }
             return self.state.borrow().accepts(Instant::now(), peer);
         }
@@ -283,6 +289,7 @@ impl Visibility {
                 return false;
             }
         }
+        self.wait_for_member(peer, deadline).await;
         // If the peer has refused the hidden node, reject its dial and dial back, because we can
         // ask it under our own name only after its dial has ended. Skip this if we are already
         // visible or hidden: a BEAM that calls `Node.connect/1` only once would see that call fail.
@@ -300,6 +307,14 @@ impl Visibility {
             let _ = timeout_at(self.begun + ANSWER, is_permitted).await;
         }
         self.update(|state, now| state.decide_on_caller(now, peer, self.listen_at.is_some()))
+    }
+
+    /// Waits until `deadline` for a member that is still being asked about `caller`, unless
+    /// `caller` may connect without its answer.
+    async fn wait_for_member(&self, caller: &NodeName, deadline: Instant) {
+        let is_over =
+            |state: &State| !state.is_asking_about(caller) || state.accepts(Instant::now(), caller);
+        let _ = timeout_at(deadline, self.wait_for(is_over)).await;
     }
 
     /// Records the connected `beams`, which have proven the cookie. Their names decide whether ours
@@ -388,8 +403,9 @@ impl Visibility {
         }
     }
 
-    /// Notes that `node` has lost a visible connection.
-    pub(super) fn connection_lost(&self, node: &Runtime) {
+    /// Notes that `node` has lost its visible connection to `peer`.
+    pub(super) fn connection_lost(&self, node: &Runtime, peer: &NodeName) {
+        self.update(|state, _| state.lost(peer));
         let (peers, admissions) = (
             self.restricting_peers(node),
             self.state.borrow().admissions(),

@@ -41,6 +41,7 @@
 
 mod admissions;
 mod form;
+mod permissions;
 mod refusals;
 mod silence;
 
@@ -49,6 +50,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use self::permissions::Permission;
 use crate::NodeName;
 use crate::cluster::{Event, NameForm};
 use crate::runtime::DialError;
@@ -68,9 +70,6 @@ const LATE_DIALS: Duration = Duration::from_secs(7);
 const MOST_HEARD: usize = 8;
 /// With more restricting nodes than this, those that are not connected are forgotten.
 const MOST_RESTRICTING: usize = 4096;
-/// If more nodes than this are permitted, all permissions are dropped, and the nodes are asked
-/// again.
-const MOST_PERMITTED: usize = 16_384;
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Config {
@@ -85,6 +84,8 @@ pub(crate) struct Config {
     pub(crate) reappears: bool,
     /// Whether `join` restarts this node under another name if its name has the wrong form.
     pub(crate) is_name_open: bool,
+    /// Whether this node protects the nodes that restrict guests when it asks them.
+    pub(crate) protects: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -165,10 +166,8 @@ pub(super) enum AskAs {
 pub(super) struct State {
     config: Config,
     phase: Phase,
-    /// The nodes to which this node may connect visibly, each with the time of the answer that
-    /// permitted it. An answer covers one cluster, so nodes with the same time are in the same
-    /// cluster.
-    permitted: HashMap<NodeName, Instant>,
+    /// The nodes to which an answer has let this node connect visibly.
+    permitted: HashMap<NodeName, Permission>,
     /// The peer whose answer has made this node hide.
     objector: Option<NodeName>,
     /// When the phase began.
@@ -179,6 +178,8 @@ pub(super) struct State {
     /// The peers that are being asked, including those that have told us to wait. A peer appears
     /// once for each task that asks it.
     asking: Vec<NodeName>,
+    /// The peers about which a connected member is being asked, once for each such question.
+    asking_about: Vec<NodeName>,
     /// The peers in `asking` that have not answered. A peer is added only while no node is known to
     /// run ExESDB.
     silent: HashSet<NodeName>,
@@ -223,7 +224,7 @@ impl State {
     /// Returns whether this node may connect to the BEAM `peer` without asking it.
     pub(super) fn permits(&self, peer: &NodeName) -> bool {
         match self.phase {
-            Phase::Visible => self.config.is_exempt || self.permitted.contains_key(peer),
+            Phase::Visible => self.config.is_exempt || self.has_permission(peer),
             Phase::Hidden(_) => true,
             Phase::Undecided | Phase::Waiting | Phase::Unasked => false,
         }
@@ -241,6 +242,11 @@ impl State {
     /// closed the connection nor refused the question.
     pub(super) fn owes_answer(&self, peer: &NodeName) -> bool {
         self.asking.contains(peer) && !self.hang_ups.contains_key(peer)
+    }
+
+    /// Returns whether a connected member that lists `peer` is being asked about it.
+    pub(super) fn is_asking_about(&self, peer: &NodeName) -> bool {
+        self.asking_about.contains(peer)
     }
 
     pub(super) fn why_hidden(&self) -> Option<&Event> {
@@ -372,6 +378,7 @@ impl State {
             registered: Err(now),
             stop_hidden_node_at: None,
             asking: Vec::new(),
+            asking_about: Vec::new(),
             silent: HashSet::new(),
             has_failed: false,
             is_explained: false,
@@ -426,6 +433,16 @@ impl State {
             self.asking.swap_remove(at);
         }
         self.silent.retain(|silent| self.asking.contains(silent));
+    }
+
+    pub(super) fn begin_asking_about(&mut self, peer: &NodeName) {
+        self.asking_about.push(peer.clone());
+    }
+
+    pub(super) fn end_asking_about(&mut self, peer: &NodeName) {
+        if let Some(at) = self.asking_about.iter().position(|asked| asked == peer) {
+            self.asking_about.swap_remove(at);
+        }
     }
 
     /// Notes that a peer could not be asked.
@@ -586,18 +603,6 @@ impl State {
     /// Notes that this node stops. It makes and accepts no new connections.
     pub(super) fn leave(&mut self) {
         self.is_leaving = true;
-    }
-
-    /// Permits visible connections to `nodes`, and enters the phase `Visible`. No other method does
-    /// either.
-    fn permit(&mut self, now: Instant, nodes: Vec<NodeName>) {
-        self.enter(now, Phase::Visible);
-        if self.permitted.len() > MOST_PERMITTED {
-            self.permitted.clear();
-        }
-        for node in nodes {
-            self.permitted.entry(node).or_insert(now);
-        }
     }
 
     fn hide(&mut self, now: Instant, objector: &NodeName, reason: Event) -> Next {

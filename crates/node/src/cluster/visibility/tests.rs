@@ -45,11 +45,13 @@ fn config() -> Config {
         seeks: true,
         reappears: false,
         is_name_open: false,
+        protects: true,
     }
 }
 
 fn visibility_of(own: &Runtime, config: Config, listen_at: Option<ListenAt>) -> Arc<Visibility> {
-    Visibility::new(own, ExEsdb::new(AtGuestLimit::Hide), config, listen_at)
+    let rules = ExEsdb::new(AtGuestLimit::Hide, config.protects);
+    Visibility::new(own, rules, config, listen_at)
 }
 
 struct Ground {

@@ -108,6 +108,7 @@ impl NodeBuilder {
             seeks: looks || dials || restart.is_some(),
             reappears: self.at_guest_limit != AtGuestLimit::Hide,
             is_name_open: self.is_name_open,
+            protects: self.protects_exesdb,
         };
         // Let the temporary hidden node listen for dials only if we use a random port and EPMD. A
         // fixed port suggests a firewall. That would block the random port of the hidden node, and
@@ -117,7 +118,8 @@ impl NodeBuilder {
             epmd_port: self.epmd_port,
             address: self.dist_address,
         });
-        Visibility::new(runtime, ExEsdb::new(self.at_guest_limit), config, listen_at)
+        let rules = ExEsdb::new(self.at_guest_limit, self.protects_exesdb);
+        Visibility::new(runtime, rules, config, listen_at)
     }
 
     /// Starts the runtime, which owns the node's connections and processes.

@@ -38,6 +38,8 @@ impl Node {
                 Some(_) => Place::Reserved,
             },
             is_quiet: Some(self.events.iter().all(|at| at + WINDOW < now)),
+            is_protected: false,
+            is_being_protected: false,
         }
     }
 

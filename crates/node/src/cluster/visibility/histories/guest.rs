@@ -65,6 +65,7 @@ impl<'a> Guest<'a> {
             seeks: true,
             reappears: true,
             is_name_open,
+            protects: history.protects,
         };
         let mut guest = Guest {
             witness: Witness::new(history.peers.len(), started),
@@ -440,7 +441,7 @@ impl<'a> Guest<'a> {
             if peer.has_defect && !self.world.lists_guest(peer.cluster) {
                 self.world.reserve(peer.cluster);
             }
-            self.connection_lost();
+            self.connection_lost(at);
         }
     }
 

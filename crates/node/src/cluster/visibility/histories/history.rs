@@ -83,6 +83,8 @@ pub(super) struct History {
     pub(super) is_name_open: bool,
     /// With a fixed port, no peer can dial the temporary hidden node.
     pub(super) has_fixed_port: bool,
+    /// Whether the guest protects the peers with the defect.
+    pub(super) protects: bool,
     pub(super) peers: Vec<Peer>,
     /// What has happened long before the guest starts.
     pub(super) before: Vec<Change>,
@@ -155,6 +157,7 @@ impl History {
             is_long: rng.random_bool(0.3),
             is_name_open: rng.random_bool(0.5),
             has_fixed_port: rng.random_bool(0.2),
+            protects: rng.random_bool(0.8),
             peers,
             before,
             changes,

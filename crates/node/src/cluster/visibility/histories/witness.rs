@@ -19,6 +19,8 @@ pub(super) struct Past {
     /// Whether the guest was told that the peer runs ExESDB.
     pub(super) is_exesdb: bool,
     pub(super) lost_at: Millis,
+    /// When the guest last protected the peer. `None` after a lost connection.
+    protected_at: Option<Millis>,
     /// How many connections in a row have lasted for less than a minute, with no sign that the
     /// peer was down between them.
     pub(super) short_connections: usize,
@@ -87,6 +89,18 @@ impl Witness {
         let is_excused = !can_be_asked && has_waited && !self.peers[at].is_exesdb;
         let is_safe = !peer.has_defect || is_admitted || is_excused;
         self.check(is_safe, "it is visible to ExESDB without an admission");
+        // Only a restart within `ARRIVAL` of the last answer may go unnoticed.
+        let is_recent = |protected_at| now <= protected_at + ARRIVAL;
+        let is_protected = self.peers[at].protected_at.is_some_and(is_recent);
+        let needs_protection = world.history.protects && self.peers[at].is_exesdb;
+        let rule = "it is visible to ExESDB before it has protected that node";
+        self.check(is_protected || !needs_protection, rule);
+    }
+
+    pub(super) fn protected(&mut self, peers: &[usize], now: Millis) {
+        for at in peers {
+            self.peers[*at].protected_at = Some(now);
+        }
     }
 
     pub(super) fn has_met_exesdb(&self) -> bool {
@@ -106,7 +120,7 @@ impl Witness {
 
     pub(super) fn lost(&mut self, at: usize, since: Millis, now: Millis) {
         let past = &mut self.peers[at];
-        past.lost_at = now;
+        (past.lost_at, past.protected_at) = (now, None);
         past.short_connections = match now - since {
             0..60_000 => past.short_connections + 1,
             _ => 1,

@@ -15,8 +15,9 @@ impl State {
     pub(in crate::cluster::visibility) fn admissions(&self) -> BTreeMap<Instant, Vec<NodeName>> {
         let mut admissions = BTreeMap::<_, Vec<_>>::new();
         for node in &self.restricting {
-            if let Some(at) = self.permitted.get(node) {
-                admissions.entry(*at).or_default().push(node.clone());
+            if let Some(permission) = self.permitted.get(node) {
+                let nodes = admissions.entry(permission.admitted).or_default();
+                nodes.push(node.clone());
             }
         }
         admissions
@@ -64,7 +65,8 @@ impl State {
     /// if a later answer has renewed the admission.
     pub(in crate::cluster::visibility) fn unlisted(&mut self, now: Instant, admitted: Instant) {
         let before = self.permitted.len();
-        self.permitted.retain(|_, at| *at != admitted);
+        self.permitted
+            .retain(|_, permission| permission.admitted != admitted);
         if self.permitted.len() < before && !self.is_admitted() {
             (self.is_explained, self.obstacle) = (false, None);
             self.heard.clear();
@@ -79,15 +81,15 @@ impl State {
         nodes: impl IntoIterator<Item = &'a NodeName>,
     ) -> BTreeSet<Instant> {
         let restricting = nodes.into_iter().filter(|node| self.restricts(node));
-        let times = restricting.filter_map(|node| self.permitted.get(node));
-        times.copied().collect()
+        let permissions = restricting.filter_map(|node| self.permitted.get(node));
+        permissions.map(|permission| permission.admitted).collect()
     }
 
     /// Merges `admissions` into one, by giving all their nodes the time `merged`.
     fn merge(&mut self, admissions: &BTreeSet<Instant>, merged: Instant) {
-        for at in self.permitted.values_mut() {
-            if admissions.contains(at) {
-                *at = merged;
+        for permission in self.permitted.values_mut() {
+            if admissions.contains(&permission.admitted) {
+                permission.admitted = merged;
             }
         }
     }

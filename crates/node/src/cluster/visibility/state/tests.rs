@@ -30,6 +30,7 @@ fn restarted() -> (State, Instant) {
         seeks: true,
         reappears: true,
         is_name_open: false,
+        protects: true,
     };
     (State::new(now, config), now)
 }

@@ -89,7 +89,8 @@ impl SpawnService for Arc<Answers> {
                 if !is_taken && bindings().contains("claim") {
                     self.turns.fetch_add(1, Ordering::SeqCst);
                 }
-                let rest = "is_monitor_running => true, place => free, is_quiet => true";
+                let rest = "is_monitor_running => true, place => free, is_quiet => true, \
+                    is_protected => false, is_being_protected => false";
                 Term::parse_erlang(&format!("#{{is_turn_taken => {is_taken}, {rest}}}")).unwrap()
             }
             other => panic!("{other}"),

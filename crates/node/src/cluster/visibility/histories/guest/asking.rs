@@ -111,6 +111,7 @@ impl Guest<'_> {
     pub(super) fn permit(&mut self, peer: usize) {
         self.confirm_admission();
         let name = &self.peer(peer).name;
+        self.state.connecting(self.instant(), name);
         if !self.state.permits(name)
             && let Some(error) = self.state.take_unreported(self.instant(), name)
         {
@@ -120,8 +121,9 @@ impl Guest<'_> {
     }
 
     pub(super) fn accept(&mut self, peer: usize) {
-        self.confirm_admission();
         let (now, name) = (self.instant(), &self.peer(peer).name);
+        self.state.connecting(now, name);
+        self.confirm_admission();
         if !self.state.asks_caller(now, name) && !self.state.accepts(now, name) {
             self.ask_member_about(peer);
         }
@@ -352,7 +354,10 @@ impl Guest<'_> {
             Vec::from_iter(nodes.filter(|node| self.world.silence(*node) == silence))
         };
         let (mut gateways, suspected) = (with(None), with(Some(Silence::CodeServer)));
-        let (nodes, answered) = (self.world.names(&listed), self.world.names(&gateways));
+        let answered = self.world.names(&gateways);
+        let nodes = self
+            .world
+            .names(&[gateways.as_slice(), &suspected].concat());
         let has_silent = listed.iter().any(|node| self.world.is_deaf(*node));
         gateways.retain(|node| self.peer(*node).has_defect);
         self.state.suspect(&self.world.names(&suspected), &answered);
@@ -370,6 +375,9 @@ impl Guest<'_> {
                 PeerAnswer::Admitted(nodes)
             }
         };
+        if matches!(answer, PeerAnswer::Admitted(_)) {
+            self.witness.protected(&[gateways, suspected].concat(), now);
+        }
         self.answered(at, begun, answer)
     }
 
@@ -396,7 +404,8 @@ impl Guest<'_> {
         self.end_unless_listed(self.state.doubtful_admissions(self.instant()));
     }
 
-    pub(super) fn connection_lost(&mut self) {
+    pub(super) fn connection_lost(&mut self, peer: usize) {
+        self.state.lost(&self.peer(peer).name);
         self.end_unless_listed(self.state.admissions());
     }
 

@@ -1,0 +1,66 @@
+//! Which peers this node may connect to without another question.
+//!
+//! An answer describes a node as it was. After a restart, an ExESDB node has lost its protection.
+//! So the permission of such a node lapses whenever it may have restarted.
+
+use tokio::time::Instant;
+
+use super::{ARRIVAL, Phase, State};
+use crate::NodeName;
+
+/// If more nodes than this are permitted, all permissions are dropped, and the nodes are asked
+/// again.
+const MOST_PERMITTED: usize = 16_384;
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Permission {
+    /// The time that identifies the node's [admission](super::admissions). An answer covers one
+    /// cluster, so nodes with the same time are in the same cluster.
+    pub(super) admitted: Instant,
+    /// When an answer last covered the node. `None` once the permission has lapsed. The node then
+    /// stays in its admission, which says whether its cluster still lists this node.
+    covered: Option<Instant>,
+}
+
+impl State {
+    pub(super) fn has_permission(&self, peer: &NodeName) -> bool {
+        let permission = self.permitted.get(peer);
+        permission.is_some_and(|permission| permission.covered.is_some())
+    }
+
+    /// Permits visible connections to `nodes`, and enters the phase `Visible`. No other method does
+    /// either.
+    pub(super) fn permit(&mut self, now: Instant, nodes: Vec<NodeName>) {
+        self.enter(now, Phase::Visible);
+        if self.permitted.len() > MOST_PERMITTED {
+            self.permitted.clear();
+        }
+        for node in nodes {
+            let admitted = self.permitted.get(&node).map_or(now, |old| old.admitted);
+            let covered = Some(now);
+            let permission = Permission { admitted, covered };
+            self.permitted.insert(node, permission);
+        }
+    }
+
+    /// Lets the permission of `peer` lapse, because its connection was lost.
+    pub(in crate::cluster::visibility) fn lost(&mut self, peer: &NodeName) {
+        self.lapse_if(peer, |_| true);
+    }
+
+    /// Lets the permission of `peer` lapse if it is older than `ARRIVAL`. Call this before a new
+    /// connection. The peer may have restarted unnoticed, because it was not connected, or because
+    /// its old connection has not timed out yet.
+    pub(in crate::cluster::visibility) fn connecting(&mut self, now: Instant, peer: &NodeName) {
+        self.lapse_if(peer, |covered| now > *covered + ARRIVAL);
+    }
+
+    fn lapse_if(&mut self, peer: &NodeName, has_lapsed: impl FnOnce(&mut Instant) -> bool) {
+        if self.config.protects
+            && self.restricts(peer)
+            && let Some(permission) = self.permitted.get_mut(peer)
+        {
+            permission.covered.take_if(has_lapsed);
+        }
+    }
+}

@@ -1,0 +1,187 @@
+//! A visible guest protects each node with ExESDB's defect before that node sees it.
+
+use interop::{BeamNode, Beamlink, Otp};
+
+use crate::beam::exesdb::{stores, unprotecting};
+use crate::harness::{
+    COOKIE, ENCRYPTED, LIMIT, LONG_LIMIT, Loopback, Network, is_event, lists, on_ground, ready,
+};
+
+const SETTING: &str = "Application.get_env(:phoenix_pubsub, :name)";
+const PROTECTED: &str = ":ex_esdb_diagnostics";
+const LOGGED: &str = "length(Fixture.Log.protections())";
+const SEEN: &str = ":persistent_term.get(:seen, :no_nodeup)";
+
+/// Makes `node` note its setting at the next `nodeup` of a guest. [`SEEN`] returns it.
+fn witness(node: &mut BeamNode) {
+    node.value(&format!(
+        "parent = self(); spawn(fn -> :net_kernel.monitor_nodes(true); send(parent, :ready); \
+         Enum.find(Stream.repeatedly(fn -> receive do: ({{:nodeup, node}} -> node) end), \
+         &(to_string(&1) =~ \"_maint_\")); :persistent_term.put(:seen, {SETTING}) end); \
+         receive do: (:ready -> :ok)"
+    ));
+}
+
+/// Starts a node with the defect, which has no gossip.
+fn exesdb(ground: &Network, name: &str, at: usize) -> BeamNode {
+    BeamNode::start(ground.beam(name, at).env("FIXTURE_EXESDB", "on")).unwrap()
+}
+
+/// Starts a guest, and connects three applications as soon as the nodes list it. Returns whether
+/// the stores have survived these four events.
+fn survives_three_applications(protects: bool) -> Option<bool> {
+    let mut survives = None;
+    on_ground(Network::new(&["node0"]), |ground| {
+        let applications = (0..3).map(|number| ground.beam(&format!("shop{number}"), 0));
+        let mut applications = BeamNode::start_all(applications.collect()).unwrap();
+        let (mut nodes, before) = stores(&ground);
+        let options = match protects {
+            true => ground.beamlink(0),
+            false => unprotecting(&ground),
+        };
+        let _guest = ready(ENCRYPTED.of_beamlink(options));
+        lists(&mut nodes[0], &ground.guest(0), LONG_LIMIT);
+        for application in &mut applications {
+            application.value(&format!("Node.connect(:{})", nodes[0].name()));
+        }
+        nodes[0].wait_until("length(Node.list())", "6", LONG_LIMIT);
+        survives = Some(nodes[0].value("Fixture.ExESDB.Store.state()") == before[0]);
+        assert_eq!(nodes[0].value(LOGGED), if protects { "1" } else { "0" });
+    });
+    survives
+}
+
+#[test]
+#[ignore = "system"]
+fn a_guest_that_arrives_with_three_applications_resets_no_store() {
+    assert_ne!(survives_three_applications(true), Some(false));
+}
+
+#[test]
+#[ignore = "system"]
+fn the_off_switch_leaves_the_defect_as_it_is() {
+    assert_ne!(survives_three_applications(false), Some(true));
+}
+
+#[test]
+#[ignore = "system"]
+fn a_node_is_protected_before_it_sees_the_guest_and_again_after_its_restart() {
+    on_ground(Network::new(&["node0"]), |ground| {
+        let [mut staying, mut restarted] = ["a", "b"].map(|name| exesdb(&ground, name, 0));
+        let connect = format!("Node.connect(:{})", staying.name());
+        restarted.value(&connect);
+        witness(&mut staying);
+        let options = ["--no-gossip", "--peer", staying.name()];
+        let guest = ready(ground.beamlink(0).args(&options));
+        staying.wait_until(SEEN, PROTECTED, LONG_LIMIT);
+        lists(&mut restarted, &ground.guest(0), LONG_LIMIT);
+
+        restarted.kill9();
+        guest.wait_event(LIMIT, |event| is_event(event, "nodedown"));
+        let mut restarted = exesdb(&ground, "b", 0);
+        witness(&mut restarted);
+        restarted.value(&format!("{connect}; Node.connect(:{})", ground.guest(0)));
+        restarted.wait_until(SEEN, PROTECTED, LONG_LIMIT);
+
+        // The hint to set the variable stays, and each node and the guest log the change once.
+        guest.wait_event(LIMIT, |event| is_event(event, "exesdb_defect"));
+        let log = guest.stderr();
+        assert_eq!(log.matches(PROTECTED).count(), 1, "{log}");
+        guest.terminate();
+        for node in [&mut staying, &mut restarted] {
+            assert_eq!(
+                node.value(&format!("{{{SETTING}, {LOGGED}}}")),
+                "{:ex_esdb_diagnostics, 1}"
+            );
+            let line = node.value("hd(Fixture.Log.protections())");
+            for words in [
+                &ground.guest(0),
+                "ELIXIR_ERL_OPTIONS",
+                "--no-protect-exesdb",
+            ] {
+                assert!(line.contains(words) && log.contains(words), "{line}\n{log}");
+            }
+        }
+    });
+}
+
+/// Only a member can answer for such a node, because the guest cannot dial it.
+#[test]
+#[ignore = "system"]
+fn a_node_behind_a_firewall_returns_at_its_first_dial_and_is_protected() {
+    let network = Network::without_epmd(&["node0", "node1", "rust0"]);
+    on_ground(network.and_then(|it| it.with_epmds(2)), |ground| {
+        let rule = [
+            "-A",
+            "INPUT",
+            "-s",
+            ground.address(2),
+            "-p",
+            "tcp",
+            "--syn",
+            "-j",
+            "DROP",
+        ];
+        let iptables = ground.hosts[1].command("iptables").args(rule).status();
+        assert!(iptables.unwrap().success());
+        let mut member = exesdb(&ground, "a", 0);
+        let options = ["--no-gossip", "--peer", member.name()];
+        let guest: Beamlink = ready(ground.beamlink(2).args(&options));
+        lists(&mut member, &ground.guest(2), LONG_LIMIT);
+        for _ in 0..2 {
+            let mut node = exesdb(&ground, "b", 1);
+            witness(&mut node);
+            node.value(&format!("Node.connect(:{})", member.name()));
+            let connect = format!("Node.connect(:{})", ground.guest(2));
+            assert_eq!(node.value(&connect), "true", "{}", guest.stderr());
+            node.wait_until(SEEN, PROTECTED, LIMIT);
+            node.kill9();
+            member.wait_until("length(Node.list())", "1", LIMIT);
+        }
+    });
+}
+
+/// Runs `test` with a node that has the defect.
+fn beside_exesdb(test: impl FnOnce(&Loopback, &mut BeamNode)) {
+    let host = Otp::chosen().and_then(|otp| Loopback::new(&otp, COOKIE, LONG_LIMIT));
+    on_ground(host, |host| {
+        let options = host.beam_options("ex_esdb@localhost");
+        let mut node = BeamNode::start(options.env("FIXTURE_EXESDB", "on")).unwrap();
+        test(&host, &mut node);
+    });
+}
+
+#[test]
+fn a_hidden_guest_changes_nothing_and_no_guest_changes_a_value_of_the_user() {
+    beside_exesdb(|host, node| {
+        let hidden = host.node("zz_maint_hidden@localhost", true);
+        let mut events = hidden.events();
+        host.connect(&hidden, "ex_esdb");
+        host.run(async {
+            let is_defect = |event| matches!(event, beamlink::cluster::Event::ExEsdbDefect { .. });
+            while !is_defect(events.recv().await.unwrap()) {}
+        });
+        assert_eq!(node.value(SETTING), "nil");
+
+        node.value("Application.put_env(:phoenix_pubsub, :name, :absent)");
+        host.connect(&host.node("zz_maint_visible@localhost", false), "ex_esdb");
+        assert_eq!(
+            node.value(&format!("{{{SETTING}, {LOGGED}}}")),
+            "{:absent, 0}"
+        );
+    });
+}
+
+#[test]
+fn a_blocked_application_controller_keeps_no_guest_out() {
+    beside_exesdb(|host, node| {
+        node.value(":sys.suspend(:application_controller)");
+        let guest = host.node("zz_maint_visible@localhost", false);
+        host.connect(&guest, "ex_esdb");
+        lists(node, guest.name().as_str(), LIMIT);
+        assert_eq!(node.value(SETTING), "nil");
+        node.value(":sys.resume(:application_controller)");
+        let state = format!("{{{SETTING}, {LOGGED}}}");
+        node.wait_until(&state, "{:ex_esdb_diagnostics, 1}", LIMIT);
+    });
+}
