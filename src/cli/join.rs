@@ -31,7 +31,7 @@ enum Stop {
     /// The command exits with this status.
     Exit(Exit),
     /// The node starts again under this name. The name has the form, short or long, that the
-    /// cluster's nodes use.
+    /// cluster's nodes use, or is one that hash rings ignore.
     Rename(String),
 }
 
@@ -142,6 +142,14 @@ async fn stay_joined(
             );
             Stop::Rename(corrected)
         }
+        (name, peer, library) = own_name::beside_ring(node) => {
+            tracing::warn!(
+                "starting again as {name}, because a ring of {library} on {peer} would give keys \
+                 to {}; --visible keeps that name",
+                node.name()
+            );
+            Stop::Rename(name)
+        }
     }
 }
 
@@ -187,11 +195,7 @@ struct HttpNotServed {
 /// Starts the node, but does not join the cluster yet. The node gets the name `corrected`, if that
 /// is given.
 async fn prepare(settings: &Settings, corrected: Option<String>) -> Result<Unjoined, StartError> {
-    let builder = match corrected {
-        Some(name) => settings.builder().name(&name),
-        None => own_name::builder(settings).await,
-    };
-    builder.prepare().await
+    own_name::builder(settings, corrected).await.prepare().await
 }
 
 fn status(error: &StartError) -> Exit {

@@ -1,106 +1,237 @@
-//! Libraries that give work to every node they see: `join` warns of each once, with the remedy.
+//! A guest avoids the libraries that give work to every node that they see.
 
 use std::time::Duration;
 
+use beamlink::runtime::DialError;
 use interop::{BeamNode, Beamlink, BeamlinkOptions, Otp};
 use serde_json::Value;
 
-use crate::harness::{
-    COOKIE, ENCRYPTED, LIMIT, Loopback, Network, is_event, lists, logged_nothing, on_ground,
-};
+use crate::harness::{COOKIE, LIMIT, LONG_LIMIT, Loopback, is_event, lists, on_ground};
 
-/// Makes `node` look like one that uses `library`, which registers `name`: the real ones cannot be had here.
-fn pretend(node: &mut BeamNode, library: &str, name: &str) {
-    interop::used(&format!("our stand-in for {library}"));
-    let load = format!(
-        "{{:application.load({{:application, :{library}, [vsn: '1.0', modules: [], registered: [], applications: []]}}), \
-         Process.register(spawn(fn -> Process.sleep(:infinity) end), :\"{name}\")}}"
-    );
-    assert_eq!(node.value(&load), "{:ok, true}");
+const GUEST: &str = "zz_maint_beamlink@localhost";
+const ARRIVALS: &str = "Fixture.Libraries.arrivals()";
+const UNSPLIT: &str = "load(:pow, [Pow.Store.Backend.MnesiaCache.Unsplit])";
+
+fn on_loopback(test: impl FnOnce(&Loopback)) {
+    interop::used("our stand-ins for Quantum, ecron, Horde, Pow, libring and Cachex");
+    let host = Otp::chosen().and_then(|otp| Loopback::new(&otp, COOKIE, LONG_LIMIT));
+    on_ground(host, |host| test(&host));
 }
 
-fn warnings(beamlink: &Beamlink) -> Vec<Value> {
-    let events = beamlink.events().into_iter();
-    events
-        .filter(|event| is_event(event, "counts_guests"))
-        .collect()
+/// Calls a function of `Fixture.Libraries` on `node`.
+fn pretend(node: &mut BeamNode, call: &str) {
+    assert_eq!(node.value(&format!("Fixture.Libraries.{call}")), ":ok");
+}
+
+/// Starts a node that has the stand-ins of `calls`, and that records the arrivals of guests.
+fn application(host: &Loopback, name: &str, calls: &[&str]) -> BeamNode {
+    let mut node = BeamNode::start(host.beam_options(&format!("{name}@localhost"))).unwrap();
+    for call in calls.iter().chain(&["record()"]) {
+        pretend(&mut node, call);
+    }
+    node
+}
+
+/// Starts a guest that is given the node `app`.
+fn join(host: &Loopback, name: &str, flags: &[&str]) -> Beamlink {
+    Beamlink::start(
+        BeamlinkOptions::new(env!("CARGO_BIN_EXE_beamlink"))
+            .args(&["--no-gossip", "--cookie", COOKIE, "--peer", "app@localhost"])
+            .args(&["--name", name, "--epmd", "external"])
+            .args(&["--epmd-port", &host.epmd.port().to_string()])
+            .args(flags),
+    )
+}
+
+fn warned_of(guest: &Beamlink) -> Vec<String> {
+    let mut events = guest.events();
+    events.retain(|event| is_event(event, "counts_guests"));
+    let library = |event: &Value| event["library"].as_str().unwrap().to_owned();
+    let mut libraries = Vec::from_iter(events.iter().map(library));
+    libraries.sort_unstable();
+    libraries
 }
 
 #[test]
 #[ignore = "system"]
-fn join_warns_once_of_each_library_that_counts_guests() {
-    on_ground(Network::new(&["node0"]), |ground| {
-        let mut nodes = ground.cluster(2, ENCRYPTED);
-        for node in &mut nodes {
-            pretend(node, "horde", "Elixir.App.Horde.NodeListener");
-            pretend(node, "ecron", "ecron_monitor");
-            pretend(node, "cachex", "sessions_router");
-            node.value("Process.register(spawn(fn -> Process.sleep(:infinity) end), :sessions)");
+fn each_sign_hides_the_guest_before_its_node_sees_it() {
+    for (call, library) in [
+        ("load(:quantum)", "Quantum"),
+        ("load(:citrine)", "Citrine"),
+        ("load(:mnesiac)", "Mnesiac"),
+        ("load(:ecron)", "ecron"),
+        ("load(:ecron, [:ecron_sup, :ecron_monitor])", "ecron"),
+        ("horde(Horde.UniformQuorumDistribution)", "Horde"),
+        (UNSPLIT, "Pow"),
+    ] {
+        on_loopback(|host| {
+            let mut app = application(host, "app", &[call]);
+            let guest = join(host, GUEST, &["--exit-when", "1"]);
+            let hidden = guest.wait_event(LIMIT, |event| is_event(event, "hidden"));
+            assert_eq!(
+                [&hidden["library"], &hidden["node"]],
+                [library, "app@localhost"]
+            );
+            assert!(hidden["message"].as_str().unwrap().contains("--visible"));
+            app.wait_until(ARRIVALS, "[nodeup: :hidden, nodedown: :hidden]", LIMIT);
+        });
+    }
+}
+
+#[test]
+fn a_sign_on_a_listed_node_hides_the_guest_from_all() {
+    on_loopback(|host| {
+        let mut app = application(host, "app", &[]);
+        let mut jobs = application(host, "jobs", &["load(:quantum)"]);
+        jobs.value("Node.connect(:app@localhost)");
+        let _guest = join(host, GUEST, &[]);
+        for node in [&mut app, &mut jobs] {
+            node.wait_until(ARRIVALS, "[nodeup: :hidden]", LONG_LIMIT);
         }
-        let visible = Beamlink::start(ENCRYPTED.of_beamlink(ground.beamlink(0)));
-        for node in &mut nodes {
-            lists(node, &ground.guest(0), LIMIT);
+    });
+}
+
+#[test]
+fn libraries_that_a_guest_does_not_harm_leave_it_visible() {
+    on_loopback(|host| {
+        let harmless = [
+            "horde(Horde.UniformDistribution)",
+            "load(:pow)",
+            "load(:ecron, [:ecron_sup])",
+            "libring([~r/^zz_/])",
+            "cachex([~r/^zz_/])",
+        ];
+        let mut app = application(host, "app", &harmless);
+        let guest = join(host, GUEST, &[]);
+        lists(&mut app, GUEST, LIMIT);
+        std::thread::sleep(Duration::from_millis(2500));
+        assert_eq!(app.value(ARRIVALS), "[nodeup: :visible]");
+        assert_eq!(warned_of(&guest), [""; 0]);
+    });
+}
+
+#[test]
+fn a_late_sign_closes_only_the_connection_to_its_node_and_never_that_to_pow() {
+    on_loopback(|host| {
+        let [mut app, mut jobs, mut pow] =
+            ["app", "jobs", "pow"].map(|name| application(host, name, &[]));
+        let peers = ["--peer", "jobs@localhost", "--peer", "pow@localhost"];
+        let _guest = join(host, GUEST, &peers);
+        for node in [&mut app, &mut jobs, &mut pow] {
+            lists(node, GUEST, LIMIT);
         }
-        // Quantum starts after the node has connected.
+        pretend(&mut pow, UNSPLIT);
+        pretend(&mut jobs, "load(:quantum)");
+        let reconnected = "[nodeup: :visible, nodedown: :visible, nodeup: :hidden]";
+        jobs.wait_until(ARRIVALS, reconnected, LIMIT);
+        std::thread::sleep(Duration::from_secs(2));
+        for node in [&mut app, &mut pow] {
+            assert_eq!(node.value(ARRIVALS), "[nodeup: :visible]");
+        }
+    });
+}
+
+#[test]
+#[ignore = "system"]
+fn a_node_that_is_redeployed_with_a_library_never_sees_the_guest() {
+    on_loopback(|host| {
+        let mut app = application(host, "app", &[]);
+        let guest = join(host, GUEST, &[]);
+        lists(&mut app, GUEST, LIMIT);
+        // Keep the guest from dialling meanwhile, because a release has loaded its applications
+        // before it can be reached.
+        guest.freeze();
+        app.kill9();
+        let mut app = application(host, "app", &["load(:quantum)"]);
+        guest.thaw();
+        app.wait_until(ARRIVALS, "[nodeup: :hidden]", LONG_LIMIT);
+    });
+}
+
+#[test]
+fn join_takes_a_name_that_a_ring_ignores() {
+    for (ring, library) in [("libring", "libring"), ("cachex", "Cachex")] {
+        on_loopback(|host| {
+            let mut app = application(host, "app", &[&format!("{ring}([~r/^remsh/])")]);
+            let guest = join(host, GUEST, &[]);
+            lists(&mut app, "remsh_maint_beamlink@localhost", LIMIT);
+            assert_eq!(app.value(ARRIVALS), "[nodeup: :visible]");
+            let log = guest.stderr();
+            assert!(
+                log.contains(&format!("a ring of {library} on app@")),
+                "{log}"
+            );
+        });
+    }
+}
+
+#[test]
+fn another_name_and_a_program_stay_away_from_a_ring() {
+    on_loopback(|host| {
+        let mut app = application(host, "app", &["libring([~r/^remsh/])"]);
+        let guest = join(host, "zz_maint_other@localhost", &[]);
+        let refused = guest.wait_event(LIMIT, |event| event["reason"] == "ring");
+        let message = refused["message"].as_str().unwrap();
+        for advice in ["remsh_maint_other@localhost", "node_blacklist"] {
+            assert!(message.contains(advice), "{message}");
+        }
+        assert_eq!(
+            app.value("Node.connect(:zz_maint_other@localhost)"),
+            "false"
+        );
+
+        let program = host.node(GUEST, false);
+        let dialled = host.run(program.connect(&"app@localhost".parse().unwrap()));
+        assert!(
+            matches!(dialled, Err(DialError::Ring { .. })),
+            "{dialled:?}"
+        );
+        assert_eq!(app.value(ARRIVALS), "[]");
+    });
+}
+
+#[test]
+#[ignore = "system"]
+fn a_guest_that_must_be_visible_or_starts_hidden_warns_once_of_each_library() {
+    on_loopback(|host| {
+        let libraries = [
+            "horde(Horde.UniformQuorumDistribution)",
+            "load(:ecron, [:ecron_monitor])",
+            "cachex([~r/^remsh/])",
+        ];
+        let mut app = application(host, "app", &libraries);
+        let visible = join(host, GUEST, &["--visible"]);
+        lists(&mut app, GUEST, LIMIT);
         pretend(
-            &mut nodes[0],
-            "quantum",
-            "Elixir.App.Jobs.NodeSelectorBroadcaster",
+            &mut app,
+            "load(:quantum, [App.Jobs.NodeSelectorBroadcaster])",
         );
         visible.wait_event(LIMIT, |event| event["library"] == "Quantum");
-        // By then the other node, too, has been asked for the second time.
-        std::thread::sleep(Duration::from_secs(1));
-        let warnings_of_visible = warnings(&visible);
-        let mut libraries: Vec<&str> = warnings_of_visible
-            .iter()
-            .filter_map(|event| event["library"].as_str())
-            .collect();
-        libraries.sort_unstable();
-        assert_eq!(libraries, ["Cachex", "Horde", "Quantum", "ecron"]);
-        let horde = warnings_of_visible
-            .iter()
-            .find(|event| event["library"] == "Horde");
-        assert!(
-            horde.unwrap()["message"]
-                .as_str()
-                .unwrap()
-                .contains("--hidden")
-        );
+        assert_eq!(warned_of(&visible), ["Cachex", "Horde", "Quantum", "ecron"]);
+        assert_eq!(app.value(ARRIVALS), "[nodeup: :visible]");
         assert!(visible.terminate().unwrap().success());
 
         // A ring of Cachex takes hidden nodes as well. The others do not.
-        let hidden = Beamlink::start(
-            ENCRYPTED
-                .of_beamlink(ground.beamlink(0))
-                .args(&["--hidden"]),
-        );
+        let hidden = join(host, GUEST, &["--hidden"]);
         let cachex = hidden.wait_event(LIMIT, |event| is_event(event, "counts_guests"));
         assert!(cachex["message"].as_str().unwrap().contains("remsh"));
         std::thread::sleep(Duration::from_secs(1));
-        assert_eq!(warnings(&hidden).len(), 1);
-        logged_nothing(&mut nodes);
+        assert_eq!(warned_of(&hidden), ["Cachex"]);
     });
 }
 
 /// ecron's monitor crashes at our nodeup, and its node may be gone when it is asked a second time.
 #[test]
 fn ecron_is_recognized_although_its_monitor_is_restarting() {
-    let host = Otp::chosen().and_then(|otp| Loopback::new(&otp, COOKIE, LIMIT));
-    on_ground(host, |host| {
-        let mut app = BeamNode::start(host.beam_options("app@localhost")).unwrap();
-        pretend(&mut app, "ecron", "ecron_sup");
+    on_loopback(|host| {
+        let mut app = application(host, "app", &["load(:ecron, [:ecron_sup])"]);
         app.value(
             "parent = self(); spawn(fn -> :net_kernel.monitor_nodes(true); send(parent, :ready); \
              receive do: ({:nodeup, _} -> Process.sleep(300)); \
              Process.register(self(), :ecron_monitor); Process.sleep(4000) end); \
              receive do: (:ready -> :ok)",
         );
-        let join = Beamlink::start(
-            BeamlinkOptions::new(env!("CARGO_BIN_EXE_beamlink"))
-                .args(&["--no-gossip", "--cookie", COOKIE, "--peer", "app@localhost"])
-                .args(&["--name", "zz_maint_join@localhost", "--epmd", "external"])
-                .args(&["--epmd-port", &host.epmd.port().to_string()]),
-        );
-        join.wait_event(LIMIT, |event| event["library"] == "ecron");
+        let guest = join(host, GUEST, &["--visible"]);
+        guest.wait_event(LIMIT, |event| event["library"] == "ecron");
     });
 }

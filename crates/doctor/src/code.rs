@@ -1154,8 +1154,8 @@ codes! {
         remedy: connects(
             "join as a hidden node (--hidden), or with a name that the library ignores (--name)"
         ),
-        more: "Horde, Quantum, ecron, libring, Cachex and Swarm are recognized by their \
-            registered names. See docs/SAFETY.md.",
+        more: "The doctor recognizes Quantum, ecron, libring, Cachex, Swarm, and Horde with a \
+            quorum. A default guest avoids them by itself. See docs/SAFETY.md.",
     }
     HiddenMember = "hidden-member", Whole, Hint {
         title: "A hidden node works as a member",

@@ -480,6 +480,7 @@ fn builder(project: &Project, name: &str, epmd_port: u16) -> NodeBuilder {
         .epmd(EpmdMode::External)
         .epmd_port(epmd_port)
         .dist_address(Ipv4Addr::LOCALHOST.into())
+        .visible(true)
 }
 
 impl Drop for Cluster {

@@ -51,6 +51,7 @@ impl Service {
             ("BEAMLINK_NO_GOSSIP", "true"),
             ("BEAMLINK_DIST_ADDR", "127.0.0.1"),
             ("BEAMLINK_STATE_DIR", "none"),
+            ("BEAMLINK_VISIBLE", "true"),
         ] {
             if command.get_envs().all(|(given, _)| given != name) {
                 command.env(name, value);

@@ -27,7 +27,7 @@ pub mod via;
 
 use beamlink_term as term;
 
-pub use name::{HIDDEN_NODE_NUMBERS, is_hidden_node, is_of_guest, is_of_visitor};
+pub use name::{HIDDEN_NODE_NUMBERS, RING_SAFE_PREFIX, is_hidden_node, is_of_guest, is_of_visitor};
 pub use name::{NodeName, NodeNameError};
 pub use name_match::NameMatch;
 pub use secret::{Cookie, GossipSecret};

@@ -93,12 +93,14 @@ impl NodeName {
     }
 
     /// Returns whether the name is that of a short-lived client: a beamlink command, an Erlang
-    /// remote shell (`remsh…`), or a command of an Elixir release (`rem-…`, `rpc-…`).
+    /// remote shell (`remsh…`), or a command of an Elixir release (`rem-…`, `rpc-…`). A
+    /// name that begins with `remsh_maint_` is that of a guest, which stays.
     ///
     /// ```
     /// let node = |text: &str| text.parse::<beamlink::NodeName>();
     /// assert!(node("remsh3@host")?.is_visitor() && node("rem-1a2b-app@host")?.is_visitor());
     /// assert!(!node("remote_worker@host")?.is_visitor());
+    /// assert!(!node("remsh_maint_beamlink@host")?.is_visitor());
     /// # Ok::<(), beamlink::NodeNameError>(())
     /// ```
     pub fn is_visitor(&self) -> bool {
@@ -131,8 +133,12 @@ pub fn is_of_guest(name: &str) -> bool {
 /// The same as [`NodeName::is_visitor`] for the part before the `@`.
 pub fn is_of_visitor(name: &str) -> bool {
     let prefixes = ["remsh", "rem-", "rpc-"];
-    prefixes.iter().any(|prefix| name.starts_with(prefix))
+    prefixes.iter().any(|prefix| name.starts_with(prefix)) && !name.starts_with(RING_SAFE_PREFIX)
 }
+
+/// The beginning of a guest's name that Swarm and the default lists of hash rings ignore.
+#[doc(hidden)]
+pub const RING_SAFE_PREFIX: &str = "remsh_maint_";
 
 /// The numbers in the names of temporary hidden nodes, `remsh16` to `remsh31`. One-shot commands
 /// use the lower ones.

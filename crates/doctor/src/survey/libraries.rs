@@ -15,5 +15,9 @@ pub(super) async fn ask(peer: Peer<'_>, facts: &Facts) -> Vec<Library> {
     let names = registered.as_list().unwrap_or_default().iter();
     let names: Vec<&str> = names.filter_map(Term::as_atom).collect();
     let applications: Vec<&str> = facts.applications.iter().map(String::as_str).collect();
-    LibrariesInUse::of(&applications, &names).libraries
+    let in_use = LibrariesInUse::of(&applications, &names);
+    in_use
+        .confirmed(peer.runtime(), peer.node())
+        .await
+        .libraries
 }

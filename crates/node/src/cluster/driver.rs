@@ -4,12 +4,13 @@
 //! It runs the dials and look-ups that the machine orders, and passes its events on to the user.
 
 mod appearing;
+mod avoiding;
 mod collisions;
 mod discovering;
 mod reporting;
 mod unresolved;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,6 +22,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep};
 
+use self::avoiding::Watch;
 use self::collisions::Collisions;
 use self::discovering::Discovering;
 use self::unresolved::Unresolved;
@@ -84,6 +86,10 @@ enum Outcome {
     Surveyed(NodeName, LibrariesInUse, Option<Event>),
     /// The connection events of a new temporary hidden node.
     HiddenNode(UnboundedReceiver<PeerEvent>),
+    /// A peer whose connection may be closed now, because of a library.
+    Closable(NodeName),
+    /// Something that users should hear of.
+    Event(Event),
     Done,
 }
 
@@ -113,8 +119,10 @@ pub(crate) struct Driver {
     questions: Arc<Semaphore>,
     visibility: Arc<Visibility>,
     hidden_events: Option<UnboundedReceiver<PeerEvent>>,
-    /// The peers whose hidden connections were closed so that they become visible ones.
-    reconnecting: HashSet<NodeName>,
+    /// The peers whose connections were closed so that they become visible or hidden ones, and why.
+    reconnecting: HashMap<NodeName, DownReason>,
+    /// The connected peers that are checked for libraries.
+    watches: HashMap<NodeName, Watch>,
     /// Whether another node has our name at EPMD. We then dial nobody, because a peer that is
     /// connected to that node would drop its connection for ours (docs/PROTOCOL.md, 2.2).
     displaced: bool,
@@ -166,7 +174,8 @@ impl Driver {
             questions: Arc::new(Semaphore::new(libraries::AT_ONCE)),
             visibility: settings.visibility,
             hidden_events: settings.hidden_events,
-            reconnecting: HashSet::new(),
+            reconnecting: HashMap::new(),
+            watches: HashMap::new(),
             displaced: false,
             joined: Some(settings.joined),
             dist_port: settings.dist_port,
@@ -301,7 +310,10 @@ impl Driver {
             {
                 self.unresolved.note();
             }
-            self.tell(event);
+            match event {
+                Event::SortsBefore { node } => self.warn_of_order(node),
+                event => self.tell(event),
+            }
         }
     }
 
@@ -369,6 +381,7 @@ impl Driver {
                 // peers too, because its connections to members are then hidden.
                 if !info.hidden || self.runtime.is_hidden() {
                     self.survey(&info);
+                    self.watch(&info);
                 }
                 if !info.hidden {
                     self.visibility.connected(&info.name);
@@ -376,10 +389,9 @@ impl Driver {
                 }
             }
             PeerEvent::Down { info, reason } => {
-                let reason = match self.reconnecting.remove(&info.name) {
-                    true => DownReason::BecomesVisible,
-                    false => (&reason).into(),
-                };
+                self.watches.remove(&info.name);
+                let renewal = self.reconnecting.remove(&info.name);
+                let reason = renewal.unwrap_or_else(|| (&reason).into());
                 self.membership.disconnected(now, &info.name, reason);
                 if !info.hidden {
                     self.visibility.connection_lost(&self.runtime, &info.name);
@@ -449,6 +461,8 @@ impl Driver {
             },
             Outcome::Looked(node, Err(refusal)) => self.membership.dial_failed(now, &node, refusal),
             Outcome::Done => {}
+            Outcome::Closable(node) => self.reconnect(node, DownReason::AvoidsLibrary),
+            Outcome::Event(event) => self.tell(event),
             Outcome::Mesh(by, nodes) => {
                 self.visibility.listed_together(&by, &nodes);
                 for node in nodes {
@@ -495,7 +509,9 @@ impl Driver {
         self.membership.surveyed(self.now(), node, robust);
         let (own, hidden) = (self.runtime.name().clone(), self.runtime.is_hidden());
         for library in self.surveys.note(node, survey) {
-            if !library.ignores(&own, hidden) {
+            // If this node avoids libraries, the signs decide about all but Swarm, which has none.
+            let is_avoided = self.visibility.avoids_libraries() && library != Library::Swarm;
+            if !is_avoided && !library.ignores(&own, hidden) {
                 let node = node.clone();
                 self.tell(Event::CountsGuests { node, library });
             }

@@ -70,7 +70,8 @@ pub enum Event {
     ///
     /// ExESDB chooses the lowest name in `Node.list()` as its coordinator, so this node's name must
     /// sort after those of all application nodes. This is reported once for each peer, except for
-    /// other guests (names that contain `_maint_`).
+    /// other guests (names that contain `_maint_`). A name that begins with `remsh_maint_` gets it
+    /// only for a peer with an ExESDB before 0.11.
     SortsBefore {
         /// The node with the higher name.
         node: NodeName,
@@ -88,7 +89,7 @@ pub enum Event {
     },
     /// A peer runs a library that distributes work to every node of the cluster, including this
     /// one. This is reported once for each library, unless the library ignores this node because of
-    /// its name or because it is hidden.
+    /// its name or because it is hidden, or this node [avoids it](Event::HiddenByLibrary).
     CountsGuests {
         /// The first peer that was found to run it.
         node: NodeName,
@@ -115,6 +116,14 @@ pub enum Event {
     HiddenBySplit {
         /// The node that would delete its replica.
         node: NodeName,
+    },
+    /// This node works as a hidden node until it stops, because a library would give work to a
+    /// visible one. [`NodeBuilder::visible`](crate::node::NodeBuilder::visible) overrides that.
+    HiddenByLibrary {
+        /// The first node that was found to run it.
+        node: NodeName,
+        /// The library.
+        library: Library,
     },
     /// This node was [hidden](Event::Hidden), and now connects again as a visible node.
     Visible,
@@ -169,6 +178,9 @@ impl fmt::Display for Event {
             ),
             Event::OtherNameForm { node, own } => name_form::warn(f, own, node),
             Event::CountsGuests { node, library } => libraries::warn(f, *library, node),
+            Event::HiddenByLibrary { node, library } => {
+                libraries::explain_hiding(f, *library, node)
+            }
             Event::ExEsdbDefect { .. } | Event::Hidden { .. } | Event::HiddenBySplit { .. } => {
                 self.explain(f)
             }
@@ -240,12 +252,16 @@ pub enum DownReason {
     KeysUsedUp,
     /// This node has closed a hidden connection, and [connects again](Event::Visible).
     BecomesVisible,
+    /// This node has closed the connection because a library on the peer gives work to it. It
+    /// connects again [as a hidden node](Event::HiddenByLibrary), unless a hash ring forbids that.
+    AvoidsLibrary,
 }
 
 impl DownReason {
     /// Returns whether this node has closed the connection in order to open a new one.
     pub(super) fn is_renewal(self) -> bool {
-        matches!(self, DownReason::KeysUsedUp | DownReason::BecomesVisible)
+        use DownReason::*;
+        matches!(self, KeysUsedUp | BecomesVisible | AvoidsLibrary)
     }
 }
 
@@ -259,6 +275,7 @@ impl fmt::Display for DownReason {
             DownReason::Disconnect => "disconnect",
             DownReason::KeysUsedUp => "keys_used_up",
             DownReason::BecomesVisible => "becomes_visible",
+            DownReason::AvoidsLibrary => "avoids_library",
         })
     }
 }
@@ -325,10 +342,12 @@ pub enum RefusalKind {
     Garbage,
     /// Only one side uses TLS, or the TLS handshake failed.
     Tls,
+    /// A hash ring on the peer would give keys to this node, so this node does not connect.
+    Ring,
 }
 
 impl RefusalKind {
-    /// All kinds except [`RefusalKind::Tls`], which was added later. Use [`RefusalKind::all`] to
+    /// All kinds except [`RefusalKind::Tls`] and [`RefusalKind::Ring`]. Use [`RefusalKind::all`] to
     /// get every kind.
     pub const ALL: [RefusalKind; 13] = [
         RefusalKind::Unresolvable,
@@ -348,7 +367,9 @@ impl RefusalKind {
 
     /// Returns every kind, in the order of their declaration.
     pub fn all() -> impl Iterator<Item = RefusalKind> {
-        RefusalKind::ALL.into_iter().chain([RefusalKind::Tls])
+        RefusalKind::ALL
+            .into_iter()
+            .chain([RefusalKind::Tls, RefusalKind::Ring])
     }
 
     /// Returns an identifier for use in events and metrics, such as `cookie_mismatch`.
@@ -368,6 +389,7 @@ impl RefusalKind {
             RefusalKind::NameTaken => "name_taken",
             RefusalKind::Garbage => "not_a_node",
             RefusalKind::Tls => "tls",
+            RefusalKind::Ring => "ring",
         }
     }
 
@@ -377,7 +399,7 @@ impl RefusalKind {
         match self {
             Unresolvable | EpmdUnreachable | NameUnknown | PortClosed | Silent | Closed => true,
             AlreadyConnected | Cookie | Flags | NotAllowed | NameForm | NameTaken | Garbage
-            | Tls => false,
+            | Tls | Ring => false,
         }
     }
 
@@ -386,7 +408,7 @@ impl RefusalKind {
         use RefusalKind::*;
         matches!(
             self,
-            Cookie | Flags | NotAllowed | NameForm | NameTaken | Garbage | Tls
+            Cookie | Flags | NotAllowed | NameForm | NameTaken | Garbage | Tls | Ring
         )
     }
 }
@@ -408,6 +430,7 @@ impl fmt::Display for RefusalKind {
             RefusalKind::NameTaken => "our name is taken",
             RefusalKind::Garbage => "not an Erlang node",
             RefusalKind::Tls => "no common TLS",
+            RefusalKind::Ring => "a hash ring would give keys to this node",
         })
     }
 }

@@ -23,31 +23,25 @@ mod replicas;
 pub mod store;
 mod version;
 
-use std::iter::repeat_with;
-use std::time::Duration;
-
 use beamlink_wire::shell::quoted;
 use serde::Deserialize;
-use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::de::DeserializeOwned;
 
 pub(crate) use self::admission::ExEsdb;
 pub use self::replicas::{LocalReplica, Replicas, is_foreign_store};
+pub(super) use self::version::elects_lowest_name;
 pub use self::version::is_unsupported;
+use super::multicall::{Answer, LIMIT, call, multicall};
 use crate::NodeName;
 use crate::otp::GUEST_LIMIT;
-use crate::otp::erpc::{Request, Rpc, RpcError, Script};
+use crate::otp::erpc::{RpcError, Script};
 use crate::runtime::Runtime;
-use crate::term::{Atom, Term, from_term};
+use crate::term::{Term, from_term};
 
 /// The environment variable that fixes the defect, as a line of an env file.
 pub const FIX: &str = r#"ELIXIR_ERL_OPTIONS="-phoenix_pubsub name ex_esdb_system""#;
 
 const MONITOR: &str = "Elixir.ExESDBGater.ClusterMonitor";
-
-/// How long a node may take to answer the peer that asks it for us, in milliseconds.
-const SECOND_HAND_MS: i64 = 1_000;
-/// How long a peer may take to answer.
-const LIMIT: Duration = Duration::from_secs(2);
 
 /// Returns whether one of these applications is ExESDB or its gateway.
 pub fn is_among(applications: &[impl AsRef<str>]) -> bool {
@@ -277,55 +271,6 @@ impl<'a> Gateways<'a> {
         };
         nodes.iter().zip(answers).map(value).collect()
     }
-}
-
-/// The result of a call on one node.
-enum Answer {
-    Value(Term),
-    /// The node did not answer in time, or was lost.
-    Timeout,
-    Failure(Term),
-}
-
-/// Lets `peer` call a function on all `nodes` at once, and returns their answers in that order.
-async fn multicall(
-    runtime: &Runtime,
-    peer: &NodeName,
-    nodes: &[NodeName],
-    (module, function): (&'static str, &'static str),
-    arguments: Vec<Term>,
-) -> Result<Vec<Answer>, RpcError> {
-    let arguments = vec![
-        Term::list(nodes.iter().map(|node| Term::Atom(node.atom().clone()))),
-        Term::atom(module),
-        Term::atom(function),
-        Term::list(arguments),
-        Term::from(SECOND_HAND_MS),
-    ];
-    let answers: Vec<(Atom, Term)> = call(runtime, peer, ("erpc", "multicall"), arguments).await?;
-    let answer = |(class, value): (Atom, Term)| match from_term::<(Atom, IgnoredAny)>(&value) {
-        _ if class.as_str() == "ok" => Answer::Value(value),
-        Ok((source, _)) if source.as_str() == "erpc" => Answer::Timeout,
-        _ => Answer::Failure(value),
-    };
-    // If the peer has returned fewer answers than there are nodes, treat the missing ones as
-    // timeouts.
-    let answers = answers
-        .into_iter()
-        .map(answer)
-        .chain(repeat_with(|| Answer::Timeout));
-    Ok(answers.take(nodes.len()).collect())
-}
-
-/// Calls a function on `peer`, within [`LIMIT`].
-async fn call<T: DeserializeOwned>(
-    runtime: &Runtime,
-    peer: &NodeName,
-    function: (&'static str, &'static str),
-    arguments: Vec<Term>,
-) -> Result<T, RpcError> {
-    let request = Request::of(peer, function, arguments).timeout(LIMIT);
-    Rpc::new(runtime, Ok(request)).value().await
 }
 
 #[cfg(test)]

@@ -2,6 +2,9 @@
 //!
 //! Each peer is asked twice which applications it has loaded and which names are registered there: when it connects, and
 //! [again](AGAIN) when its applications have started. [`LibrariesInUse::of`] tells from the answers which libraries are in use.
+//! That serves the warnings. The [signs] decide whether a guest hides.
+
+mod signs;
 
 use std::collections::HashSet;
 use std::fmt;
@@ -9,6 +12,8 @@ use std::time::Duration;
 
 use serde::de::{DeserializeOwned, IgnoredAny};
 
+pub(crate) use self::signs::ring_safe_name;
+pub(super) use self::signs::{Ring, Signs, is_ring_safe_name};
 use crate::NodeName;
 use crate::dist::Flags;
 use crate::log;
@@ -17,7 +22,7 @@ use crate::runtime::{PeerInfo, Runtime};
 use crate::term::Atom;
 
 /// How long after its nodeup a peer is asked again. libcluster may connect a node before its applications have started.
-const AGAIN: Duration = Duration::from_secs(5);
+pub(super) const AGAIN: Duration = Duration::from_secs(5);
 /// How many more times a peer with ecron is asked for its registered names.
 const ECRON_RETRIES: usize = 5;
 /// The pause before each of these retries.
@@ -31,7 +36,7 @@ const KEPT: usize = 4096;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Library {
-    /// Horde with `members: :auto`, which treats every visible node as a member.
+    /// Horde with `UniformQuorumDistribution`, whose quorum counts every visible node.
     Horde,
     /// Quantum: the strategies `Random` and `All` with `:cluster` choose among all visible nodes.
     Quantum,
@@ -45,9 +50,16 @@ pub enum Library {
     Swarm,
     /// ecron with global jobs, which crashes when a visible node does not run ecron.
     Ecron,
+    /// Citrine, which spreads its jobs over all visible nodes.
+    Citrine,
+    /// Mnesiac, which copies its tables from a visible node when it starts.
+    Mnesiac,
+    /// Pow with `MnesiaCache.Unsplit`, which compares its tables with each node that connects.
+    Pow,
 }
 
 impl Library {
+    /// The libraries of which a guest that does not hide is warned.
     const ALL: [Library; 6] = [
         Library::Horde,
         Library::Quantum,
@@ -66,6 +78,9 @@ impl Library {
             Library::Cachex => "cachex",
             Library::Swarm => "swarm",
             Library::Ecron => "ecron",
+            Library::Citrine => "citrine",
+            Library::Mnesiac => "mnesiac",
+            Library::Pow => "pow",
         }
     }
 
@@ -88,6 +103,7 @@ impl Library {
             Library::Swarm => name == "Elixir.Swarm.Tracker",
             // Look for the monitor, which ecron starts only if it has global jobs.
             Library::Ecron => name == "ecron_monitor",
+            Library::Citrine | Library::Mnesiac | Library::Pow => false,
         }
     }
 
@@ -96,7 +112,6 @@ impl Library {
     pub fn ignores(self, own: &NodeName, hidden: bool) -> bool {
         let name = own.as_str();
         match self {
-            Library::Horde | Library::Quantum | Library::Ecron => hidden,
             Library::Libring | Library::Cachex => {
                 name.starts_with("remsh") || name.starts_with("rem-")
             }
@@ -108,6 +123,7 @@ impl Library {
                         at.is_some_and(|at| at > 0 && at + part.len() < name.len())
                     })
             }
+            _ => hidden,
         }
     }
 
@@ -115,7 +131,8 @@ impl Library {
     pub fn effect(self) -> &'static str {
         match self {
             Library::Horde => {
-                "counts this node as a member, so that processes may be missing or run twice after another node is lost"
+                "counts this node in its quorum, so that processes may not run after another node \
+                 is lost"
             }
             Library::Quantum => {
                 "may choose this node for a job that runs anywhere in the :cluster, and the job is lost"
@@ -128,19 +145,20 @@ impl Library {
                 "has global jobs and crashes beside this node, which stops all its jobs and can \
                  stop its node"
             }
+            Library::Citrine => "gives this node a share of its jobs, which are lost",
+            Library::Mnesiac => "may delete its Mnesia tables to copy those of this node",
+            Library::Pow => "may delete its Mnesia tables if this node connects and leaves",
         }
     }
 
     /// Returns human-readable advice on how to make the library ignore a beamlink node.
     pub fn remedy(self) -> &'static str {
         match self {
-            Library::Horde | Library::Quantum | Library::Ecron => {
-                "join as a hidden node (--hidden)"
-            }
             Library::Libring | Library::Cachex => {
                 "choose a name that begins with remsh (--name remsh_beamlink@host)"
             }
             Library::Swarm => "choose a name that contains _maint_ or begins with remsh (--name)",
+            _ => "join as a hidden node (--hidden)",
         }
     }
 }
@@ -154,6 +172,9 @@ impl fmt::Display for Library {
             Library::Cachex => "Cachex",
             Library::Swarm => "Swarm",
             Library::Ecron => "ecron",
+            Library::Citrine => "Citrine",
+            Library::Mnesiac => "Mnesiac",
+            Library::Pow => "Pow",
         })
     }
 }
@@ -162,6 +183,20 @@ impl fmt::Display for Library {
 pub(super) fn warn(f: &mut fmt::Formatter<'_>, library: Library, node: &NodeName) -> fmt::Result {
     let (effect, remedy) = (library.effect(), library.remedy());
     write!(f, "{library} on {node} {effect}; {remedy}")
+}
+
+/// Writes the line which says that this node hides from `library`, which runs on `node`.
+pub(super) fn explain_hiding(
+    f: &mut fmt::Formatter<'_>,
+    library: Library,
+    node: &NodeName,
+) -> fmt::Result {
+    write!(
+        f,
+        "joining as a hidden node: beside a visible one, {library} on {node} {}; --visible \
+         overrides this",
+        library.effect()
+    )
 }
 
 /// What a peer runs.
@@ -186,6 +221,18 @@ impl LibrariesInUse {
             restricts_guests: false,
             libraries: Library::ALL.into_iter().filter(is_used).collect(),
         }
+    }
+
+    /// Removes Horde unless the connected `peer` confirms that it has a quorum. Names do not show
+    /// that, and a guest does not harm Horde's default strategy.
+    pub async fn confirmed(mut self, runtime: &Runtime, peer: &NodeName) -> LibrariesInUse {
+        if self.libraries.contains(&Library::Horde) {
+            let signs = Signs::of(runtime, peer, runtime.name()).await;
+            if !signs.is_ok_and(|signs| signs.hides.contains(&Library::Horde)) {
+                self.libraries.retain(|library| *library != Library::Horde);
+            }
+        }
+        self
     }
 }
 
@@ -225,7 +272,7 @@ pub(super) fn moments(peer: &PeerInfo) -> &'static [Duration] {
 
 /// Asks `peer` over the connection that exists; `None` if it does not answer, or is not a BEAM.
 ///
-/// Both functions read tables of the peer. No process there has to answer, and nothing is logged if a function is missing.
+/// Both functions read tables of the peer, and nothing is logged if a function is missing.
 pub(super) async fn ask(
     runtime: &Runtime,
     peer: &NodeName,
@@ -257,10 +304,11 @@ pub(super) async fn ask(
         }
     }
     let registered: Vec<&str> = registered.iter().map(Atom::as_str).collect();
-    Some(LibrariesInUse {
+    let in_use = LibrariesInUse {
         restricts_guests,
         ..LibrariesInUse::of(&applications, &registered)
-    })
+    };
+    Some(in_use.confirmed(runtime, peer).await)
 }
 
 async fn list<T: DeserializeOwned>(

@@ -351,11 +351,16 @@ impl Membership {
     /// Records that our cookie or certificate has changed, which ends the waits after refusals.
     pub(crate) fn credentials_changed(&mut self) {
         for node in Vec::from_iter(self.records.keys().cloned()) {
-            if let Some(record) = self.records.get_mut(&node) {
-                record.forget_refusal(&self.config);
-            }
-            self.settle(&node);
+            self.refusal_ended(&node);
         }
+    }
+
+    /// Records that the reason for which `node` was not connected is gone, which ends the wait.
+    pub(crate) fn refusal_ended(&mut self, node: &NodeName) {
+        if let Some(record) = self.records.get_mut(node) {
+            record.forget_refusal(&self.config);
+        }
+        self.settle(node);
     }
 
     /// Returns the next action that is due at `now`. Call this until it returns `None`.

@@ -53,10 +53,13 @@
 //!   unless EPMD says that the peer is not a BEAM. It asks again at pauses that grow to a minute,
 //!   and connects to other peers meanwhile. Only if it has met ExESDB does it hide after 5 min.
 //!
+//! The BEAM also checks those nodes for [libraries](Library) that would give work to this node,
+//! which then [hides or stays away](crate::node::NodeBuilder::visible).
+//!
 //! An answer counts only for the BEAM that gave it and for the nodes that it lists. Before this
 //! node connects to any other BEAM, it asks a connected node that lists that BEAM, or else the BEAM
 //! itself. It also asks again whenever it loses its last visible connection to a cluster's ExESDB,
-//! and before it reconnects to a lost ExESDB node, which may have restarted.
+//! and before it reconnects to a lost node, which may have restarted.
 //!
 //! The node asks configured peers and the first peers whose heartbeats it receives. Its own
 //! heartbeats announce the temporary hidden node, so that libcluster nodes connect to that node and
@@ -135,6 +138,7 @@ mod failure;
 mod libraries;
 mod membership;
 mod mesh;
+mod multicall;
 mod name_form;
 #[doc(hidden)]
 pub mod notice;
@@ -170,6 +174,7 @@ pub use snapshot::{NodeState, NodeView};
 
 pub(crate) use demand::Demand;
 pub(crate) use driver::{Driver, DriverSettings};
+pub(crate) use libraries::ring_safe_name;
 pub(crate) use name_form::{NameForm, is_beam};
 pub(crate) use overview::Request;
 pub(crate) use shared::Shared;

@@ -71,9 +71,14 @@ pub enum Notice {
         node: String,
         message: String,
     },
-    /// This node works as a hidden node, because `guest` is visible.
+    /// This node works as a hidden node, because `guest` is visible, or because of a `library` on
+    /// `node`.
     Hidden {
         guest: Option<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        node: Option<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        library: Option<String>,
         message: String,
     },
     /// This node was hidden, and connects again as a visible node.
@@ -226,10 +231,20 @@ impl Wording {
             },
             Event::Hidden { guest } => Notice::Hidden {
                 guest: guest.map(|guest| guest.to_string()),
+                node: None,
+                library: None,
                 message: message + ", and --force-visible ignores it",
             },
             Event::HiddenBySplit { .. } => Notice::Hidden {
                 guest: None,
+                node: None,
+                library: None,
+                message,
+            },
+            Event::HiddenByLibrary { node, library } => Notice::Hidden {
+                guest: None,
+                node: Some(node.to_string()),
+                library: Some(library.to_string()),
                 message,
             },
             Event::Visible => Notice::Visible { message },
@@ -271,7 +286,9 @@ impl Wording {
             kind if refusal.detail.is_empty() => kind.to_string(),
             // Do not suggest the doctor. These errors concern our own name, which the doctor does
             // not use.
-            RefusalKind::AlreadyConnected | RefusalKind::NameTaken => refusal.detail.clone(),
+            RefusalKind::AlreadyConnected | RefusalKind::NameTaken | RefusalKind::Ring => {
+                refusal.detail.clone()
+            }
             _ => format!("{}; see {doctor}", refusal.detail),
         };
         Notice::Refused {

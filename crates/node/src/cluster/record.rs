@@ -539,6 +539,8 @@ impl Record {
             // Reconnect without a wait. No monitor of visible nodes has noticed the hidden
             // connection, and our turn to become visible lasts only a few seconds.
             DownReason::BecomesVisible => Duration::ZERO,
+            // The next connection is a hidden one, which causes no `nodeup` either.
+            DownReason::AvoidsLibrary => Duration::ZERO,
             _ => wait.max(self.flaps.next_delay(rng)),
         };
         self.not_before = now.saturating_add(wait);

@@ -47,8 +47,8 @@ struct Members {
     up: BTreeMap<(NodeName, bool), Event>,
     /// Whether this node is hidden: then all others are so for it.
     hidden: bool,
-    /// Whether it is hidden only because of the limit of guests.
-    is_beyond_limit: bool,
+    /// Whether it was started as a visible node, and has had to hide.
+    has_had_to_hide: bool,
     /// `None` once the driver has ended.
     events: Option<broadcast::Sender<Event>>,
     /// Keeps the events from before the first call of `events`, because a refusal is reported only once.
@@ -63,7 +63,7 @@ impl Shared {
         let members = Members {
             up: BTreeMap::new(),
             hidden,
-            is_beyond_limit: false,
+            has_had_to_hide: false,
             events: Some(events),
             unheard: Some(unheard),
             of_cluster: Default::default(),
@@ -165,16 +165,18 @@ impl Shared {
             Event::Down { node, hidden, .. } => {
                 members.up.remove(&(node.clone(), *hidden));
             }
-            Event::Hidden { .. } | Event::HiddenBySplit { .. } => members.is_beyond_limit = true,
-            Event::Visible => members.is_beyond_limit = false,
+            Event::Hidden { .. } | Event::HiddenBySplit { .. } | Event::HiddenByLibrary { .. } => {
+                members.has_had_to_hide = true;
+            }
+            Event::Visible => members.has_had_to_hide = false,
             _ => {}
         }
         let counts = |(node, hidden): &&(NodeName, bool)| {
-            !hidden || members.hidden || members.is_beyond_limit && node.is_of_member()
+            !hidden || members.hidden || members.has_had_to_hide && node.is_of_member()
         };
         let count = members.up.keys().filter(counts).count();
         self.count.send_replace(count);
-        let hides_all = members.hidden || members.is_beyond_limit;
+        let hides_all = members.hidden || members.has_had_to_hide;
         members.of_cluster.note(&event, hides_all);
         if let Some(events) = &members.events {
             // Ignore the error, which only means that there is no receiver.

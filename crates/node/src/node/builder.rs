@@ -54,6 +54,7 @@ pub struct NodeBuilder {
     /// The port on which all peers listen. Without it, EPMD is asked for each.
     pub(crate) peer_port: Option<u16>,
     hidden: bool,
+    visible: bool,
     at_guest_limit: AtGuestLimit,
     protects_exesdb: bool,
     pub(crate) peers: Vec<(NodeName, Option<u16>)>,
@@ -73,6 +74,8 @@ pub struct NodeBuilder {
     /// Whether the caller (`join`) restarts the node under another name if the cluster turns out to
     /// use another form of name, such as long names instead of short ones.
     pub(crate) is_name_open: bool,
+    /// Whether its owner starts the node again under another name if a hash ring accepts this one.
+    pub(crate) renames_for_rings: bool,
     pub(crate) wording: Wording,
     cluster: cluster::MembershipConfig,
     pub(crate) tls: Option<Tls>,
@@ -96,6 +99,7 @@ impl NodeBuilder {
             dist_port: 0,
             peer_port: None,
             hidden: false,
+            visible: false,
             at_guest_limit: AtGuestLimit::default(),
             protects_exesdb: true,
             peers: Vec::new(),
@@ -109,6 +113,7 @@ impl NodeBuilder {
             state_folders_instead: None,
             host_finder: None,
             is_name_open: false,
+            renames_for_rings: false,
             wording: Wording::default(),
             cluster: cluster::MembershipConfig::default(),
             tls: None,
@@ -228,6 +233,24 @@ impl NodeBuilder {
     /// peers. The default is `false`.
     pub fn hidden(mut self, hidden: bool) -> NodeBuilder {
         self.hidden = hidden;
+        self
+    }
+
+    /// Sets whether the node is visible even beside libraries that give work to every node.
+    ///
+    /// The default is `false`. The node then [hides](cluster::Event::HiddenByLibrary) until it
+    /// stops if a node runs Quantum or a similar library, and it
+    /// [does not connect](crate::runtime::DialError::Ring) to a node whose hash ring accepts its
+    /// name. `docs/SAFETY.md` lists the libraries, and what they lose beside a visible node.
+    ///
+    /// This changes no rule for ExESDB, and [`hidden`](NodeBuilder::hidden) takes precedence.
+    /// [`AtGuestLimit::StayVisible`] implies it, and so does a supervised program.
+    ///
+    /// ```
+    /// let builder = beamlink::Node::builder("zz_maint_app@host").visible(true);
+    /// ```
+    pub fn visible(mut self, visible: bool) -> NodeBuilder {
+        self.visible = visible;
         self
     }
 

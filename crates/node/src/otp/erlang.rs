@@ -52,7 +52,7 @@ pub(super) fn call(
         ("application", "get_env", [application, key])
             if [application, key].map(Term::as_atom) == GUEST_LIMIT.map(Some) =>
         {
-            match runtime.why_hidden().is_some() {
+            match runtime.is_hidden_for_exesdb() {
                 true => pair("ok", Term::from(true)),
                 false => Term::atom("undefined"),
             }

@@ -143,12 +143,19 @@ enum Access {
     Observe,
 }
 
+/// Why a node that was started as a visible one is hidden.
+pub(crate) struct Hiding {
+    pub(crate) reason: String,
+    /// Whether ExESDB is the reason, and not another library.
+    pub(crate) is_for_exesdb: bool,
+}
+
 struct Core {
     settings: RuntimeSettings,
     /// The tokio runtime in which this node was started.
     tokio: tokio::runtime::Handle,
     is_hidden: AtomicBool,
-    why_hidden: Mutex<Option<String>>,
+    hiding: Mutex<Option<Hiding>>,
     processes: RwLock<HashMap<(u32, u32), Arc<Entry>>>,
     names: RwLock<Names>,
     peers: RwLock<HashMap<Atom, Arc<Connection>>>,
@@ -245,7 +252,7 @@ impl Runtime {
         let core = Arc::new(Core {
             tokio: tokio::runtime::Handle::current(),
             is_hidden: AtomicBool::new(settings.hidden),
-            why_hidden: Mutex::default(),
+            hiding: Mutex::default(),
             processes: RwLock::default(),
             names: RwLock::default(),
             peers: RwLock::default(),
@@ -316,7 +323,8 @@ impl Runtime {
     }
 
     /// Returns whether this is a hidden node now. A node that was started as a visible one is
-    /// hidden while it is [beyond the limit of guests](crate::cluster::AtGuestLimit).
+    /// hidden while it is [beyond the limit of guests](crate::cluster::AtGuestLimit), and
+    /// [beside some libraries](crate::node::NodeBuilder::visible).
     pub fn is_hidden(&self) -> bool {
         self.0.is_hidden.load(Ordering::SeqCst)
     }
@@ -324,13 +332,18 @@ impl Runtime {
     /// Returns why this node is hidden, if it was started as a visible one. The text is that of
     /// the event which reported it, such as [`Hidden`](crate::cluster::Event::Hidden).
     pub fn why_hidden(&self) -> Option<String> {
-        self.0.why_hidden.lock().unpoisoned().clone()
+        Some(self.0.hiding.lock().unpoisoned().as_ref()?.reason.clone())
+    }
+
+    /// Returns whether this node was started as a visible one, and is hidden because of ExESDB.
+    pub(crate) fn is_hidden_for_exesdb(&self) -> bool {
+        (self.0.hiding.lock().unpoisoned().as_ref()).is_some_and(|hiding| hiding.is_for_exesdb)
     }
 
     /// Makes further connections hidden for this reason, or without one visible.
-    pub(crate) fn set_hidden(&self, reason: Option<String>) {
-        self.0.is_hidden.store(reason.is_some(), Ordering::SeqCst);
-        *self.0.why_hidden.lock().unpoisoned() = reason;
+    pub(crate) fn set_hidden(&self, hiding: Option<Hiding>) {
+        self.0.is_hidden.store(hiding.is_some(), Ordering::SeqCst);
+        *self.0.hiding.lock().unpoisoned() = hiding;
     }
 
     /// Returns a handle that does not keep the runtime alive.

@@ -13,7 +13,7 @@ use super::{host, table};
 
 /// The default name before the `@`. It sorts after the names that real clusters use, and Swarm
 /// ignores nodes that match `.+_maint_.+` (docs/EXESDB.md, 2).
-const DEFAULT_NAME: &str = "zz_maint_beamlink";
+pub(super) const DEFAULT_NAME: &str = "zz_maint_beamlink";
 
 /// The names of this host, for the name of our node.
 #[derive(Debug, Clone)]

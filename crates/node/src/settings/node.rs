@@ -26,6 +26,7 @@ pub struct NodeSettings {
     pub name: NodeName,
     pub cookie: Cookie,
     pub hidden: bool,
+    pub visible: bool,
     pub force_visible: bool,
     pub protects_exesdb: bool,
     pub net_ticktime: Duration,
@@ -70,6 +71,7 @@ impl NodeSettings {
         let (discover, reckon) = from.discover(peer_port)?;
         let (name, own_hosts) = from.name(&peers, &discover)?;
         let hidden = from.with_default(&table::HIDDEN, resolve::switch)?;
+        let visible = from.with_default(&table::VISIBLE, resolve::switch)?;
         let force_visible = from.with_default(&table::FORCE_VISIBLE, resolve::switch)?;
         let protects_exesdb = !from.with_default(&table::NO_PROTECT_EXESDB, resolve::switch)?;
         let net_ticktime =
@@ -118,6 +120,7 @@ impl NodeSettings {
             name,
             cookie,
             hidden,
+            visible,
             force_visible,
             protects_exesdb,
             net_ticktime: Duration::from_secs(net_ticktime.get().into()),
@@ -163,6 +166,7 @@ impl NodeSettings {
             .epmd_addresses(self.epmd_addresses.clone())
             .dist_port(self.dist_port.unwrap_or(0))
             .hidden(self.hidden)
+            .visible(self.visible)
             .at_guest_limit(at_guest_limit)
             .protect_exesdb(self.protects_exesdb)
             .net_ticktime(self.net_ticktime);

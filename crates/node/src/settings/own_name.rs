@@ -13,9 +13,9 @@ use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use tokio::time::timeout;
 
 use super::discover::Discover;
-use super::name::OwnHosts;
+use super::name::{DEFAULT_NAME, OwnHosts};
 use super::node::NodeSettings;
-use crate::cluster::{NameForm, is_beam};
+use crate::cluster::{Library, NameForm, is_beam, ring_safe_name};
 use crate::discovery::{Access, Decoded, Format, Wanted, first_lists, own_address};
 use crate::gossip::{GossipSocket, Verdict};
 use crate::node::NodeBuilder;
@@ -30,16 +30,33 @@ const MOST_VISITS: usize = 32;
 /// The time limit for resolving one name, and for visiting one listed node.
 const LIMIT: Duration = Duration::from_secs(2);
 
-/// Returns the builder for a node that its owner starts again if [`corrected`] returns.
+/// Returns the builder for a node that its owner starts again if [`corrected`] or [`beside_ring`]
+/// returns. `renamed` is the name that one of them has returned before.
 ///
 /// It does not wait for heartbeats, because that would delay every cluster that has our form.
-pub async fn builder(settings: &NodeSettings) -> NodeBuilder {
+pub async fn builder(settings: &NodeSettings, renamed: Option<String>) -> NodeBuilder {
     let mut builder = settings.builder();
-    builder.is_name_open = settings.own_hosts.is_some();
-    match by_lists(&settings.strategies(), settings, ready(None)).await {
-        Some(host) => builder.name(&format!("{}@{host}", settings.name.name())),
-        None => builder,
-    }
+    builder.is_name_open = settings.own_hosts.is_some() && renamed.is_none();
+    let by_lists = async {
+        let host = by_lists(&settings.strategies(), settings, ready(None)).await?;
+        Some(format!("{}@{host}", settings.name.name()))
+    };
+    let name = match renamed {
+        Some(name) => name,
+        None => by_lists.await.unwrap_or_else(|| settings.name.to_string()),
+    };
+    builder.renames_for_rings = name.starts_with(&format!("{DEFAULT_NAME}@"));
+    builder.name(&name)
+}
+
+/// Returns another name for `node`, and the node and library of a hash ring, once that ring accepts
+/// the default name. Never returns if the node keeps its name.
+pub async fn beside_ring(node: &Node) -> (String, NodeName, Library) {
+    let Some((peer, library)) = node.visibility().ring_to_leave().await else {
+        return std::future::pending().await;
+    };
+    node.epmd.expect_restart();
+    (ring_safe_name(node.name()), peer, library)
 }
 
 /// Returns another name for `node` once a BEAM has shown that the cluster has the other form. No

@@ -155,6 +155,17 @@ pub const HIDDEN: Setting = Setting {
     help: "Join as a hidden node, listed only in Node.list(:hidden)",
 };
 
+pub const VISIBLE: Setting = Setting {
+    key: "visible",
+    flag: "visible",
+    shape: Shape::Switch,
+    env: &["BEAMLINK_VISIBLE"],
+    default: Some("false"),
+    expects: A_SWITCH,
+    heading: NODE,
+    help: "Be visible even if a library such as Quantum then loses jobs, keys or tables",
+};
+
 pub const FORCE_VISIBLE: Setting = Setting {
     key: "force_visible",
     flag: "force-visible",
@@ -770,6 +781,7 @@ pub const ALL: Groups = &[
         &COOKIE,
         &COOKIE_FILE,
         &HIDDEN,
+        &VISIBLE,
         &FORCE_VISIBLE,
         &NO_PROTECT_EXESDB,
         &NET_TICKTIME,

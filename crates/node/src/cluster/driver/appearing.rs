@@ -5,8 +5,8 @@ use futures_util::FutureExt as _;
 use rand::seq::IndexedRandom;
 
 use super::{Driver, Outcome};
-use crate::cluster::Event;
 use crate::cluster::visibility::Action;
+use crate::cluster::{DownReason, Event};
 use crate::runtime::PeerEvent;
 use crate::{NodeName, log, task};
 
@@ -49,13 +49,25 @@ impl Driver {
                     // connections, and would now become visible ones.
                     self.abandon_dials();
                     for peer in self.runtime.peers() {
-                        let is_member = peer.hidden && !peer.name.is_visitor();
-                        if is_member && self.runtime.disconnect(&peer.name) {
-                            self.reconnecting.insert(peer.name);
+                        if peer.hidden && !peer.name.is_visitor() {
+                            self.reconnect(peer.name, DownReason::BecomesVisible);
                         }
                     }
                 }
+                Action::Close(node) => self.close_when_safe(node),
+                Action::AskAboutRing(node) => {
+                    let (visibility, address) = (self.visibility.clone(), self.address(&node));
+                    self.spawn(async move { visibility.ask_about_ring(&node, address).await });
+                }
+                Action::EndRefusal(node) => self.membership.refusal_ended(&node),
             }
+        }
+    }
+
+    /// Closes the connection to `peer`. The membership dials it again because of `reason`.
+    pub(super) fn reconnect(&mut self, peer: NodeName, reason: DownReason) {
+        if self.runtime.disconnect(&peer) {
+            self.reconnecting.insert(peer, reason);
         }
     }
 

@@ -83,11 +83,18 @@ impl Admission for ExEsdb {
         over: &'a Runtime,
         peer: &'a NodeName,
     ) -> BoxFuture<'a, Result<visibility::PeerAnswer, RpcError>> {
-        use visibility::PeerAnswer::{Admitted, Hide, Unrestricted, Wait};
+        use visibility::PeerAnswer::{Admitted, Hide, Overruled, Unrestricted, Wait};
 
         Box::pin(async move {
             let nodes = cluster(over, peer).await?;
-            let gateways = Gateways::find(over, peer, nodes.clone()).await?;
+            let (gateways, is_overruled) = tokio::join!(
+                Gateways::find(over, peer, nodes.clone()),
+                visibility.check_libraries(node, over, peer, &nodes),
+            );
+            if is_overruled {
+                return Ok(Overruled);
+            }
+            let gateways = gateways?;
             // Count a node that has answered only in part (`suspected`) neither as free of ExESDB
             // nor as proof of it. It may run ExESDB, or its code server may just be busy.
             let (mut answered, mut proven) = (nodes.clone(), gateways.nodes.clone());

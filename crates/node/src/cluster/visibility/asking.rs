@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use super::hidden_node::HiddenNode;
 use super::state::{AskAs, Next, State};
 use super::{ATTEMPTS, LATE_ANSWER, PeerAnswer, Visibility, is_refusal, kind_of, pause};
-use crate::cluster::{Event, RefusalKind, is_beam, mesh};
+use crate::cluster::{RefusalKind, is_beam, mesh};
 use crate::dist::HandshakeError;
 use crate::lock::Lock;
 use crate::otp::erpc::RpcError;
@@ -60,6 +60,10 @@ impl Visibility {
             // answer.
             if asked.await.is_err() && self.update(|state, _| state.hung_up(peer)) {
                 self.skip_closing_peer(peer).await;
+            }
+            // Leave a node with a ring at once, because that may accept the hidden node, too.
+            if self.state.borrow().avoids(peer) {
+                hidden.runtime().disconnect(peer);
             }
         }
     }
@@ -115,8 +119,9 @@ impl Visibility {
     ) -> Result<(), DialError> {
         // First ask a connected member that lists the peer. A new node of a known cluster then
         // needs no hidden connection.
+        let begun = Instant::now();
         self.ask_second_hand(peer).await;
-        if self.state.borrow().permits(peer) {
+        if self.state.borrow().permits(peer) || self.state.borrow().is_ring_confirmed(begun, peer) {
             return Ok(());
         }
         // Do not open a hidden connection if EPMD says that the peer is not a BEAM. A C node may
@@ -139,8 +144,8 @@ impl Visibility {
                 .map(|info| info.address);
             if self.ask(hidden.runtime(), peer, address).await.is_ok() {
                 if !self.state.borrow().permits(peer) {
-                    // Close the connection. The peer is not a BEAM and cannot decide, so the
-                    // connection is of no use.
+                    // Close the connection. The peer is not a BEAM and cannot decide, or it has a
+                    // ring, so the connection is of no use.
                     hidden.runtime().disconnect(peer);
                 }
                 return Ok(());
@@ -282,12 +287,8 @@ impl Visibility {
         let node = self.node.upgrade();
         let node = node.ok_or_else(|| RpcError::NoConnection(peer.clone()))?;
         let note = |answer| {
-            self.update(|state, now| {
-                let next = state.answered(now, begun, peer, answer);
-                // Set the handshake's flag under the same lock, before a waiting task can dial.
-                let reason = state.why_hidden().map(Event::to_string);
-                node.set_hidden(reason);
-                Some(next)
+            self.decide(&node, |state, now| {
+                Some(state.answered(now, begun, peer, answer))
             })
         };
         loop {

@@ -4,7 +4,8 @@
 //! ExESDB survives only a few of them in a row. So this node neither announces its name nor dials a
 //! BEAM before it has asked one through a [temporary hidden node](hidden_node). The [`Admission`]
 //! knows what to ask, [`State`] decides what follows from the answers, and the rest does the I/O.
-//! In a cluster without ExESDB, the first answer makes the node visible.
+//! In a cluster without ExESDB, the first answer makes the node visible, unless a node there has
+//! one of the [libraries] that would give work to it.
 //!
 //! Until then, a BEAM that dials our name is refused. After this node has restarted, Swarm on the
 //! BEAMs keeps dialling that name for ten seconds. If no peer can be asked, BEAMs may connect once
@@ -55,6 +56,7 @@ mod asking;
 mod hidden_node;
 #[cfg(test)]
 mod histories;
+mod libraries;
 mod state;
 #[cfg(test)]
 mod tests;
@@ -75,7 +77,7 @@ use self::state::{AskAs, PATIENCE, State};
 pub(crate) use self::state::{Config, PeerAnswer};
 use super::{Event, Refusal, RefusalKind};
 use crate::otp::erpc::{self, Request, RpcError};
-use crate::runtime::{DialError, PeerAddress, PeerEvent, PeerInfo, Runtime, WeakRuntime};
+use crate::runtime::{DialError, Hiding, PeerAddress, PeerEvent, PeerInfo, Runtime, WeakRuntime};
 use crate::timer::until;
 use crate::{NodeName, log};
 
@@ -163,6 +165,23 @@ impl Visibility {
         result
     }
 
+    /// Changes the state like [`Visibility::update`], and then makes `node` hidden or visible. It
+    /// does so under the same lock, before a waiting task can dial.
+    fn decide<T: Default>(
+        &self,
+        node: &Runtime,
+        change: impl FnOnce(&mut State, Instant) -> T,
+    ) -> T {
+        self.update(|state, now| {
+            let result = change(state, now);
+            node.set_hidden(state.why_hidden().map(|reason| Hiding {
+                reason: reason.to_string(),
+                is_for_exesdb: !matches!(reason, Event::HiddenByLibrary { .. }),
+            }));
+            result
+        })
+    }
+
     async fn wait_for(&self, holds: impl FnMut(&State) -> bool) {
         // Ignore the error. It occurs only if the sender is dropped, and `self` owns the sender.
         let _ = self.state.subscribe().wait_for(holds).await;
@@ -218,9 +237,8 @@ impl Visibility {
         peer: &NodeName,
         address: PeerAddress,
     ) -> Result<(), DialError> {
-        if self.state.borrow().is_leaving() {
-            return Err(DialError::Stopped { peer: peer.clone() });
-        }
+        let own = self.running_node(peer)?.name().clone();
+        self.state.borrow().check_dial(&own, peer)?;
         self.confirm_admission().await;
         if !self.running_node(peer)?.is_connected(peer) {
             self.update(|state, now| state.connecting(now, peer));
@@ -243,13 +261,17 @@ impl Visibility {
                 _ => asked,
             }
         };
-        self.unless_permitted(peer, asking).await
+        self.unless_permitted(peer, asking).await?;
+        self.state.borrow().check_dial(&own, peer)
     }
 
     /// Returns whether the BEAM `peer`, which has dialled us and proven the cookie, may connect. If
     /// this node has just started, it first waits briefly for an answer from any peer. If no answer
     /// covers `peer`, the hidden node tries to ask `peer` itself, at `address`.
     pub(crate) async fn accepts(self: &Arc<Self>, peer: &NodeName, address: PeerAddress) -> bool {
+        if self.state.borrow().avoids(peer) {
+            return false;
+        }
         let deadline = Instant::now() + LATE_ANSWER;
         // Wait until `LATE_ANSWER` only if no question to this peer was open before this dial. A
         // peer that never answers dials again at each heartbeat, and each long wait would block its

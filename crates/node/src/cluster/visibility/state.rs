@@ -27,7 +27,8 @@
 //!
 //! A time-out counts as the answer wait. Once we have met ExESDB, a peer that makes us wait for
 //! 5 min makes us hide. A visible node also becomes undecided if it must ask a BEAM that it cannot
-//! dial, so that this BEAM dials the hidden node.
+//! dial, so that this BEAM dials the hidden node. The sign of a [library](libraries) makes it
+//! hidden in any phase.
 //!
 //! # Example
 //! | time | what happens | phase |
@@ -41,6 +42,7 @@
 
 mod admissions;
 mod form;
+mod libraries;
 mod permissions;
 mod refusals;
 mod silence;
@@ -50,9 +52,10 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use self::libraries::Avoided;
 use self::permissions::Permission;
 use crate::NodeName;
-use crate::cluster::{Event, NameForm};
+use crate::cluster::{Event, Library, NameForm};
 use crate::runtime::DialError;
 
 /// How long this node waits for a BEAM's heartbeat if BEAMs cannot dial its hidden node. Each BEAM
@@ -86,6 +89,10 @@ pub(crate) struct Config {
     pub(crate) is_name_open: bool,
     /// Whether this node protects the nodes that restrict guests when it asks them.
     pub(crate) protects: bool,
+    /// Whether this node [avoids the libraries](libraries) that would give work to it.
+    pub(crate) avoids_libraries: bool,
+    /// Whether `join` restarts this node under another name if a hash ring accepts this one.
+    pub(crate) renames_for_rings: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -117,6 +124,8 @@ pub(crate) enum PeerAnswer {
     Hide(Event),
     /// The peer does not run our question.
     Refused,
+    /// The [signs of libraries](libraries) leave nothing to decide.
+    Overruled,
 }
 
 /// What the task that has asked a peer does next.
@@ -151,6 +160,12 @@ pub(in crate::cluster) enum Action {
     /// Stop counting the dial of this peer against the limit of concurrent dials, because the peer
     /// may never answer.
     FreeSlot(NodeName),
+    /// Close the connection to this node, whose library gives work to us, as soon as that is safe.
+    Close(NodeName),
+    /// Ask this node whether its hash ring still accepts our name.
+    AskAboutRing(NodeName),
+    /// Dial this node without the wait that its hash ring has caused.
+    EndRefusal(NodeName),
 }
 
 /// The name under which a peer is asked. The connection is hidden in both cases.
@@ -211,6 +226,10 @@ pub(super) struct State {
     /// connected.
     is_form_seen: [bool; 2],
     is_form_reported: bool,
+    /// The nodes to which this node does not connect, because a hash ring there accepts our name.
+    avoided: HashMap<NodeName, Avoided>,
+    /// The node and the library whose ring makes `join` restart this node under another name.
+    renames_for: Option<(NodeName, Library)>,
     actions: VecDeque<Action>,
 }
 
@@ -223,6 +242,11 @@ impl State {
 
     /// Returns whether this node may connect to the BEAM `peer` without asking it.
     pub(super) fn permits(&self, peer: &NodeName) -> bool {
+        self.phase_permits(peer) && !self.avoids(peer)
+    }
+
+    /// Returns the same, but ignores a hash ring on `peer`, which must not change the phase.
+    fn phase_permits(&self, peer: &NodeName) -> bool {
         match self.phase {
             Phase::Visible => self.config.is_exempt || self.has_permission(peer),
             Phase::Hidden(_) => true,
@@ -261,7 +285,14 @@ impl State {
     }
 
     pub(super) fn wants_to_reappear(&self) -> bool {
-        self.config.reappears && self.why_hidden().is_some()
+        self.why_hidden().is_some() && !self.stays_hidden()
+    }
+
+    /// Returns whether this node is hidden until it stops. A library's sign is final, because its
+    /// node shows none while it restarts.
+    fn stays_hidden(&self) -> bool {
+        let is_final = |reason| matches!(reason, &Event::HiddenByLibrary { .. });
+        (self.why_hidden()).is_some_and(|reason| is_final(reason) || !self.config.reappears)
     }
 
     /// Returns the peer whose answer has made this node hide, which is the one to ask again. A node
@@ -269,10 +300,6 @@ impl State {
     /// again.
     pub(super) fn objector(&self) -> Option<&NodeName> {
         self.objector.as_ref()
-    }
-
-    pub(super) fn is_leaving(&self) -> bool {
-        self.is_leaving
     }
 
     pub(super) fn restricts(&self, node: &NodeName) -> bool {
@@ -325,7 +352,7 @@ impl State {
     fn may_skip_question(&self, peer: &NodeName) -> bool {
         let may_restrict =
             self.restricts(peer) || self.suspected.contains(peer) || self.is_silent(peer);
-        !may_restrict && (self.restricting.is_empty() || self.is_admitted())
+        !may_restrict && !self.avoids(peer) && (self.restricting.is_empty() || self.is_admitted())
     }
 
     /// Returns the name that our heartbeats may contain.
@@ -340,6 +367,8 @@ impl State {
         };
         match (&self.phase, &self.registered) {
             _ if is_useless => None,
+            // A node with a ring would dial the hidden node again after each heartbeat.
+            _ if !self.avoided.is_empty() && !self.is_decided() => None,
             (Phase::Visible | Phase::Hidden(_), _) | (Phase::Unasked, Err(_)) => Some(own),
             (_, registered) => registered.as_ref().ok(),
         }
@@ -347,7 +376,8 @@ impl State {
 
     /// Returns when [`State::poll`] has something to do, if nothing happens before.
     pub(super) fn next_wakeup(&self) -> Option<Instant> {
-        self.unasked_at().or(self.stop_hidden_node_at)
+        let phase = self.unasked_at().or(self.stop_hidden_node_at);
+        phase.into_iter().chain(self.next_ring_question()).min()
     }
 
     /// Returns when BEAMs may find this node although no peer was asked.
@@ -393,6 +423,8 @@ impl State {
             form: None,
             is_form_seen: [false; 2],
             is_form_reported: false,
+            avoided: HashMap::new(),
+            renames_for: None,
             actions: VecDeque::new(),
         }
     }
@@ -407,6 +439,7 @@ impl State {
             self.registered(now, None);
             self.actions.push_back(Action::StopHiddenNode);
         }
+        self.queue_ring_questions(now);
         self.actions.pop_front()
     }
 
@@ -467,6 +500,9 @@ impl State {
         peer: &NodeName,
         can_listen: bool,
     ) -> bool {
+        if self.avoids(peer) {
+            return false;
+        }
         // Refuse a peer that has not answered our open question in time, unless another answer
         // permits it. Such a peer may run ExESDB.
         let is_late = self.owes_answer(peer);
@@ -535,11 +571,11 @@ impl State {
         self.hang_ups.remove(peer);
         let was_silent = self.silent.remove(peer);
         let is_hidden = self.why_hidden().is_some();
-        if is_hidden && !self.config.reappears {
+        if self.stays_hidden() {
             return Next::Finish;
         }
         let next = match answer {
-            PeerAnswer::NoBeam => return Next::Finish,
+            PeerAnswer::NoBeam | PeerAnswer::Overruled => return Next::Finish,
             // Stay hidden if we know nodes that restrict guests. This peer may report none only
             // because it has lost its connections to them.
             PeerAnswer::Unrestricted(_) if is_hidden && !self.restricting.is_empty() => {
@@ -554,13 +590,13 @@ impl State {
                 self.admit(now, nodes);
                 return Next::Finish;
             }
-            PeerAnswer::Hide(reason) if is_hidden || !self.permits(peer) => {
+            PeerAnswer::Hide(reason) if is_hidden || !self.phase_permits(peer) => {
                 return self.hide(now, peer, reason);
             }
             // Do not hide because of a peer that is already permitted. Such a peer was asked only
             // about other nodes that it lists.
             PeerAnswer::Hide(_) => return Next::Finish,
-            _ if self.permits(peer) => return Next::Finish,
+            _ if self.phase_permits(peer) => return Next::Finish,
             // Stop asking, because this peer will never run the question. If it may be permitted
             // without an answer, it is enough to wait until the guard time after our previous run
             // is over.

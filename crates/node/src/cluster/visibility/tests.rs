@@ -46,6 +46,8 @@ fn config() -> Config {
         reappears: false,
         is_name_open: false,
         protects: true,
+        avoids_libraries: true,
+        renames_for_rings: false,
     }
 }
 

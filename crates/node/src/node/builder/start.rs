@@ -100,15 +100,19 @@ impl NodeBuilder {
         let restart = restart.filter(|wait| !wait.is_zero());
         let looks = self.gossip.is_some() || !self.strategies.is_empty();
         let dials = !self.peers.is_empty() || self.parent.is_some();
+        let is_exempt = self.hidden || guard.is_zero();
+        let is_forced = self.at_guest_limit == AtGuestLimit::StayVisible;
         let config = VisibilityConfig {
             free_at: after(restart.unwrap_or(guard)),
-            is_exempt: self.hidden || guard.is_zero(),
+            is_exempt,
             // Hold BEAMs back until we have asked a peer only if the node looks for peers, dials
             // some, or has just restarted. A node that is only dialled accepts BEAMs at once.
             seeks: looks || dials || restart.is_some(),
             reappears: self.at_guest_limit != AtGuestLimit::Hide,
             is_name_open: self.is_name_open,
             protects: self.protects_exesdb,
+            avoids_libraries: !is_exempt && !self.visible && !is_forced && self.parent.is_none(),
+            renames_for_rings: self.renames_for_rings,
         };
         // Let the temporary hidden node listen for dials only if we use a random port and EPMD. A
         // fixed port suggests a firewall. That would block the random port of the hidden node, and

@@ -107,6 +107,15 @@ pub enum DialError {
     /// The handshake failed.
     #[error(transparent)]
     Handshake(#[from] HandshakeFailure),
+    /// A hash ring of libring or Cachex on the node would give keys to this node.
+    /// [`NodeBuilder::visible`](crate::node::NodeBuilder::visible) connects nevertheless.
+    #[error("{peer}: {reason}")]
+    Ring {
+        /// The node that was to be dialled.
+        peer: NodeName,
+        /// The library, and the name or the setting of the ring that would help.
+        reason: String,
+    },
     /// The node is already connected, or another connection attempt is in progress.
     #[error("{peer}: already connected or connecting")]
     AlreadyConnected {

@@ -66,6 +66,8 @@ impl<'a> Guest<'a> {
             reappears: true,
             is_name_open,
             protects: history.protects,
+            avoids_libraries: history.avoids_libraries,
+            renames_for_rings: false,
         };
         let mut guest = Guest {
             witness: Witness::new(history.peers.len(), started),
@@ -202,6 +204,10 @@ impl<'a> Guest<'a> {
                         .check(has_reason, "it hides although it has met no ExESDB");
                 }
                 Order::Explain(_) | Order::WarnOfForm(_) => {}
+                Order::Close(_) | Order::AskAboutRing(_) | Order::EndRefusal(_) => {
+                    self.witness
+                        .check(false, "it avoids a library, but no peer has one");
+                }
             }
         }
         self.finish_permitted();

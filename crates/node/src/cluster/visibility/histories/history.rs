@@ -85,6 +85,8 @@ pub(super) struct History {
     pub(super) has_fixed_port: bool,
     /// Whether the guest protects the peers with the defect.
     pub(super) protects: bool,
+    /// Whether the guest asks each lost peer again, which may have gained a library.
+    pub(super) avoids_libraries: bool,
     pub(super) peers: Vec<Peer>,
     /// What has happened long before the guest starts.
     pub(super) before: Vec<Change>,
@@ -158,6 +160,7 @@ impl History {
             is_name_open: rng.random_bool(0.5),
             has_fixed_port: rng.random_bool(0.2),
             protects: rng.random_bool(0.8),
+            avoids_libraries: rng.random_bool(0.7),
             peers,
             before,
             changes,

@@ -1,7 +1,7 @@
 //! Which peers this node may connect to without another question.
 //!
-//! An answer describes a node as it was. After a restart, an ExESDB node has lost its protection.
-//! So the permission of such a node lapses whenever it may have restarted.
+//! An answer describes a node as it was. After a restart, an ExESDB node has lost its protection,
+//! and any node may run a new library. So a permission lapses whenever its node may have restarted.
 
 use tokio::time::Instant;
 
@@ -56,8 +56,11 @@ impl State {
     }
 
     fn lapse_if(&mut self, peer: &NodeName, has_lapsed: impl FnOnce(&mut Instant) -> bool) {
-        if self.config.protects
-            && self.restricts(peer)
+        let needs_protection = self.config.protects && self.restricts(peer);
+        // Do not ask for libraries again if the peer closes hidden connections or refuses the
+        // question. That would only delay its return.
+        let may_have_library = self.config.avoids_libraries && !self.hang_ups.contains_key(peer);
+        if (needs_protection || may_have_library)
             && let Some(permission) = self.permitted.get_mut(peer)
         {
             permission.covered.take_if(has_lapsed);

@@ -1,6 +1,7 @@
 use proptest::prelude::*;
 
 use super::*;
+use crate::cluster::libraries::{Ring, Signs};
 
 const GUARD: Duration = Duration::from_secs(10);
 
@@ -21,6 +22,22 @@ fn hidden_by(guest: &str) -> Event {
     Event::Hidden { guest }
 }
 
+fn signs(hides: &[Library]) -> Signs {
+    Signs {
+        hides: hides.to_vec(),
+        is_complete: true,
+        ..Signs::default()
+    }
+}
+
+fn ring() -> Signs {
+    let ring = Some(Ring {
+        library: Library::Libring,
+        ignores_safe_name: true,
+    });
+    Signs { ring, ..signs(&[]) }
+}
+
 /// Returns a node that looks for peers, and whose hidden node BEAMs cannot dial.
 fn restarted() -> (State, Instant) {
     let now = Instant::now();
@@ -31,6 +48,8 @@ fn restarted() -> (State, Instant) {
         reappears: true,
         is_name_open: false,
         protects: true,
+        avoids_libraries: true,
+        renames_for_rings: false,
     };
     (State::new(now, config), now)
 }
@@ -45,6 +64,7 @@ enum Input {
     Restrict,
     Answered(PeerAnswer),
     Unlisted,
+    Signs(Signs),
     Leave,
 }
 
@@ -58,6 +78,7 @@ fn inputs() -> impl Strategy<Value = Vec<Input>> {
         PeerAnswer::Hide(hidden_by("b")),
         PeerAnswer::Refused,
     ];
+    let signs = [signs(&[]), signs(&[Library::Quantum]), ring()];
     let input = prop_oneof![
         12 => (0..40_000_u64).prop_map(Input::Pass),
         4 => any::<bool>().prop_map(Input::Registered),
@@ -67,6 +88,7 @@ fn inputs() -> impl Strategy<Value = Vec<Input>> {
         2 => Just(Input::Restrict),
         8 => prop::sample::select(answers).prop_map(Input::Answered),
         4 => Just(Input::Unlisted),
+        1 => prop::sample::select(signs.to_vec()).prop_map(Input::Signs),
         1 => Just(Input::Leave),
     ];
     prop::collection::vec(input, 0..60)
@@ -92,6 +114,7 @@ fn run(inputs: &[Input], mut check: impl FnMut(&Input, &State, Instant, &[Action
                     state.unlisted(now, admitted);
                 }
             }
+            Input::Signs(signs) => state.note_signs(now, &name("p"), &signs),
             Input::Leave => state.leave(),
         }
         let actions: Vec<Action> = std::iter::from_fn(|| state.poll(now)).collect();
@@ -142,6 +165,7 @@ proptest! {
                     Action::Reconnect => assert!(reason.take().is_some()),
                     Action::Explain(_) | Action::WarnOfForm(_) => {}
                     Action::CallBack(_) | Action::FreeSlot(_) => {}
+                    Action::Close(_) | Action::AskAboutRing(_) | Action::EndRefusal(_) => {}
                 }
             }
             assert_eq!(state.why_hidden(), reason.as_ref());
@@ -149,6 +173,21 @@ proptest! {
             assert!(state.next_wakeup().is_none_or(|at| at > now), "the driver would spin");
             let is_left_over = has_hidden_node && state.is_decided();
             assert!(!is_left_over || state.next_wakeup().is_some(), "{state:?}");
+        });
+    }
+
+    #[test]
+    fn a_sign_hides_for_good_and_a_ring_is_avoided_while_it_exists(inputs in inputs()) {
+        let (mut must_hide, mut has_ring) = (false, false);
+        run(&inputs, |input, state, now, _| {
+            if let Input::Signs(signs) = input {
+                must_hide |= !signs.hides.is_empty();
+                has_ring = signs.ring.is_some();
+            }
+            assert!(!must_hide || state.why_hidden().is_some() && !state.wants_to_reappear());
+            let may_dial = state.check_dial(&name("own"), &name("p")).is_ok();
+            assert_eq!(may_dial, !has_ring && !state.is_leaving);
+            assert!(!has_ring || !state.permits(&name("p")) && !state.accepts(now, &name("p")));
         });
     }
 
@@ -394,4 +433,22 @@ fn a_node_that_was_admitted_alone_shares_the_admission_of_the_cluster_that_it_jo
         [now - GUARD]
     );
     assert!(state.permits(&name("store")) && state.permits(&name("other")));
+}
+
+#[test]
+fn an_avoided_node_is_asked_once_a_minute_and_dialled_when_its_ring_is_gone() {
+    let (mut state, begun) = restarted();
+    let after = |seconds| begun + Duration::from_secs(seconds);
+    let actions = |state: &mut State, now| Vec::from_iter(std::iter::from_fn(|| state.poll(now)));
+    state.note_signs(begun, &name("p"), &ring());
+    let question = Action::AskAboutRing(name("p"));
+    assert!(!actions(&mut state, after(59)).contains(&question));
+    assert!(actions(&mut state, after(60)).contains(&question));
+
+    // A busy ring that has not answered may still accept our name.
+    state.note_signs(after(60), &name("p"), &Signs::default());
+    assert!(state.avoids(&name("p")));
+    state.note_signs(after(61), &name("p"), &signs(&[]));
+    let end = Action::EndRefusal(name("p"));
+    assert_eq!(actions(&mut state, after(61)), [end]);
 }

@@ -84,6 +84,11 @@ impl SpawnService for Arc<Answers> {
                     format!("#{{uptime => {uptime}, has_exesdb => false, stores => []}}");
                 Term::parse_erlang(&replicas).unwrap()
             }
+            "expr" if bindings().contains("Alternative") => {
+                let signs = "#{hides => [], rings => [], rings_of_alternative => [], \
+                    is_complete => true, is_booted => true}";
+                Term::parse_erlang(signs).unwrap()
+            }
             "expr" => {
                 let is_taken = self.is_taken.load(Ordering::SeqCst);
                 if !is_taken && bindings().contains("claim") {

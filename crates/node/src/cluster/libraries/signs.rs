@@ -1,0 +1,160 @@
+//! Asks nodes for the *signs* that one of their libraries would give work to this node.
+
+use beamlink_wire::RING_SAFE_PREFIX;
+use serde::Deserialize;
+
+use super::Library;
+use crate::NodeName;
+use crate::cluster::multicall::{Answer, LIMIT, multicall};
+use crate::otp::erpc::{Rpc, RpcError, Script};
+use crate::runtime::Runtime;
+use crate::term::{Atom, Term, from_term};
+
+/// The libraries that have a sign.
+const WITH_SIGN: [Library; 8] = [
+    Library::Quantum,
+    Library::Citrine,
+    Library::Mnesiac,
+    Library::Ecron,
+    Library::Horde,
+    Library::Pow,
+    Library::Libring,
+    Library::Cachex,
+];
+
+/// What a node has found.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[serde(from = "Found")]
+pub(in crate::cluster) struct Signs {
+    /// The libraries that give work to every visible node.
+    pub(in crate::cluster) hides: Vec<Library>,
+    /// A hash ring that gives keys to this node, hidden or not.
+    pub(in crate::cluster) ring: Option<Ring>,
+    /// Whether each process that was asked has answered.
+    pub(in crate::cluster) is_complete: bool,
+    /// Whether the node has run for two minutes, and so has started its applications.
+    pub(in crate::cluster) is_booted: bool,
+}
+
+/// A hash ring that accepts the name of this node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::cluster) struct Ring {
+    pub(in crate::cluster) library: Library,
+    /// Whether all rings of that node ignore the [`ring_safe_name`].
+    pub(in crate::cluster) ignores_safe_name: bool,
+}
+
+/// The value of the script.
+#[derive(Deserialize)]
+struct Found {
+    hides: Vec<Atom>,
+    rings: Vec<Atom>,
+    rings_of_alternative: Vec<Atom>,
+    is_complete: bool,
+    is_booted: bool,
+}
+
+impl From<Found> for Signs {
+    fn from(found: Found) -> Signs {
+        let libraries = |applications: Vec<Atom>| {
+            let is_named = move |library: &Library| {
+                let mut names = applications.iter().map(Atom::as_str);
+                names.any(|name| name == library.application())
+            };
+            WITH_SIGN.into_iter().filter(is_named)
+        };
+        let ring = libraries(found.rings).next().map(|library| Ring {
+            library,
+            ignores_safe_name: found.rings_of_alternative.is_empty(),
+        });
+        Signs {
+            hides: libraries(found.hides).collect(),
+            ring,
+            is_complete: found.is_complete,
+            is_booted: found.is_booted,
+        }
+    }
+}
+
+impl Signs {
+    /// Asks the connected `peer` about the guest `own`.
+    pub(in crate::cluster) async fn of(
+        runtime: &Runtime,
+        peer: &NodeName,
+        own: &NodeName,
+    ) -> Result<Signs, RpcError> {
+        let request = script(own).request(peer).timeout(LIMIT);
+        Rpc::new(runtime, Ok(request)).value().await
+    }
+
+    /// Lets `peer` ask `nodes` about the guest `own`. Leaves out the nodes that give no answer,
+    /// such as other guests.
+    pub(in crate::cluster) async fn of_all(
+        runtime: &Runtime,
+        peer: &NodeName,
+        nodes: &[NodeName],
+        own: &NodeName,
+    ) -> Vec<(NodeName, Signs)> {
+        let arguments = script(own).arguments();
+        let answers = multicall(runtime, peer, nodes, Script::FUNCTION, arguments).await;
+        let signs = |(node, answer): (&NodeName, Answer)| match answer {
+            Answer::Value(value) => Some((node.clone(), from_term(&value).ok()?)),
+            Answer::Timeout | Answer::Failure(_) => None,
+        };
+        let answers = nodes.iter().zip(answers.unwrap_or_default());
+        answers.filter_map(signs).collect()
+    }
+
+    /// Returns whether the node's visible connection must stay open. Pow and Mnesiac can delete
+    /// their tables if a node leaves soon after its `nodeup`.
+    pub(in crate::cluster) fn forbids_closing(&self) -> bool {
+        self.hides.contains(&Library::Pow) || self.hides.contains(&Library::Mnesiac)
+    }
+}
+
+fn script(own: &NodeName) -> Script {
+    let applications = WITH_SIGN.map(|library| Term::atom(library.application()));
+    Script::new(include_bytes!("signs.etf"))
+        .bind("Applications", Term::list(applications))
+        .bind("Guest", own.as_str().to_owned())
+        .bind("Alternative", ring_safe_name(own))
+}
+
+impl Ring {
+    /// Returns why the guest `own` stays away from the node with this ring, and what would help.
+    pub(in crate::cluster) fn explain(self, own: &NodeName) -> String {
+        let Ring { library, .. } = self;
+        let (excludes, includes) = match library {
+            Library::Cachex => ("monitor_excludes", "monitor_includes"),
+            _ => ("node_blacklist", "node_whitelist"),
+        };
+        let rename = match self.ignores_safe_name {
+            true => format!(
+                "set --name or BEAMLINK_NAME to {}, or ",
+                ring_safe_name(own)
+            ),
+            false => String::new(),
+        };
+        format!(
+            "its ring of {library} would give keys to {own}, so this node does not connect there, \
+             and asks again once a minute; {rename}add ~r/^(remsh|rem-|{}@)/ to the ring's \
+             {excludes}, and let nothing in its {includes} match that name",
+            own.name()
+        )
+    }
+}
+
+/// Returns the name in place of `own` that rings ignore by default, such as
+/// `remsh_maint_beamlink@host` for `zz_maint_beamlink@host`.
+pub(crate) fn ring_safe_name(own: &NodeName) -> String {
+    let own = own.as_str();
+    let rest = own
+        .strip_prefix("zz_maint_")
+        .or(own.strip_prefix(RING_SAFE_PREFIX));
+    format!("{RING_SAFE_PREFIX}{}", rest.unwrap_or(own))
+}
+
+/// Returns whether `own` is such a name.
+pub(in crate::cluster) fn is_ring_safe_name(own: &NodeName) -> bool {
+    own.name().starts_with(RING_SAFE_PREFIX)
+}

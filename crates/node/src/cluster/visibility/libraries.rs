@@ -1,0 +1,121 @@
+//! Looks for the [signs](Signs) of libraries, before a connection and while its node boots.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep_until};
+
+use super::{Visibility, pause};
+use crate::NodeName;
+use crate::cluster::Library;
+use crate::cluster::libraries::{AGAIN, Signs};
+use crate::otp::erpc::RpcError;
+use crate::runtime::{PeerAddress, Runtime};
+
+/// The time between two checks of a connected node.
+const INTERVAL: Duration = Duration::from_secs(1);
+/// A node that has been connected for this long has started its applications.
+const BOOT: Duration = Duration::from_secs(120);
+/// The least time between a `nodeup` and the `nodedown` that this node causes. A library may still
+/// be handling the `nodeup`, but ecron survives a visible guest for only about 2 s.
+const SHORTEST_CONNECTION: Duration = Duration::from_secs(1);
+
+impl Visibility {
+    pub(in crate::cluster) fn avoids_libraries(&self) -> bool {
+        self.config.avoids_libraries
+    }
+
+    /// Lets `peer`, to which `over` is connected, ask `nodes` for their signs, and applies them to
+    /// the guest `node`. Returns whether they leave nothing else to decide.
+    pub(in crate::cluster) async fn check_libraries(
+        &self,
+        node: &Runtime,
+        over: &Runtime,
+        peer: &NodeName,
+        nodes: &[NodeName],
+    ) -> bool {
+        if !self.config.avoids_libraries {
+            return false;
+        }
+        let all = Signs::of_all(over, peer, nodes, node.name()).await;
+        self.decide(node, |state, now| {
+            for (examined, signs) in &all {
+                state.note_signs(now, examined, signs);
+            }
+            state.dial_beside(peer, nodes);
+            state.is_overruled(peer, nodes)
+        })
+    }
+
+    /// Checks `peer`, which has just connected, until it has run for two minutes. An application
+    /// can load or start seconds after its node has begun to answer.
+    pub(in crate::cluster) async fn watch_libraries(&self, node: &Runtime, peer: &NodeName) {
+        let (connected, mut interval) = (Instant::now(), INTERVAL);
+        while connected.elapsed() < BOOT {
+            let asked = Instant::now();
+            // Box the future, because there is a waiting task for each peer.
+            match Box::pin(Signs::of(node, peer, node.name())).await {
+                Ok(signs) => {
+                    // Leave the state alone if there is no sign, because each change wakes tasks.
+                    if signs.ring.is_some() || !signs.hides.is_empty() {
+                        self.decide(node, |state, now| state.note_signs(now, peer, &signs));
+                    }
+                    if signs.is_booted && signs.is_complete && connected.elapsed() >= AGAIN {
+                        return;
+                    }
+                    interval = INTERVAL;
+                }
+                // Ask more rarely, because each unanswered question may leave a process there.
+                Err(RpcError::Timeout(_)) => interval *= 2,
+                Err(_) => return,
+            }
+            sleep_until(asked + interval).await;
+        }
+    }
+
+    /// Waits until the visible connection to `peer`, which came up at `connected`, can be closed
+    /// without harm.
+    pub(in crate::cluster) async fn wait_to_close(
+        &self,
+        node: &Runtime,
+        peer: &NodeName,
+        connected: Instant,
+    ) {
+        sleep_until(connected + SHORTEST_CONNECTION).await;
+        let peers = std::slice::from_ref(peer);
+        while self.state.borrow().restricts(peer)
+            && self
+                .admission
+                .objection_to_leaving(node, peers)
+                .await
+                .is_some()
+        {
+            pause().await;
+        }
+    }
+
+    /// Returns whether a hash ring on `peer` accepts our name.
+    pub(in crate::cluster) fn avoids(&self, peer: &NodeName) -> bool {
+        self.state.borrow().avoids(peer)
+    }
+
+    /// Asks the avoided `peer`, which is at `address`, for its signs again. Forgets it if it cannot
+    /// be reached, because it may be gone for good.
+    pub(in crate::cluster) async fn ask_about_ring(
+        self: &Arc<Self>,
+        peer: &NodeName,
+        address: PeerAddress,
+    ) {
+        let name = self.state.borrow().ask_as(peer);
+        if self.dial_and_ask(peer, address, name, false).await.is_err() {
+            self.update(|state, _| state.forget_ring(peer));
+        }
+    }
+
+    /// Waits until this node should be renamed because a hash ring accepts its name, and returns
+    /// the ring's node and library. This node makes no new connections from then on.
+    pub(crate) async fn ring_to_leave(&self) -> Option<(NodeName, Library)> {
+        self.wait_for(|state| state.renames_for().is_some()).await;
+        self.state.borrow().renames_for().cloned()
+    }
+}
