@@ -36,7 +36,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 #[doc(inline)]
-pub use crate::runtime::ConnectError;
+pub use crate::runtime::connect_error::ConnectError;
 pub use apply::Apply;
 #[doc(inline)]
 pub use beamlink_wire::via::{Via, ViaError};

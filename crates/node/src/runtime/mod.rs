@@ -14,7 +14,7 @@
 //! *tick* is the keep-alive message of an idle connection. [`crate::dist`] implements the wire
 //! format.
 
-mod connect_error;
+pub(crate) mod connect_error;
 mod cookies;
 mod counters;
 pub mod memory;
@@ -35,8 +35,7 @@ use foldhash::HashMap;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::{SetOnce, watch};
 
-#[doc(hidden)]
-pub use connect_error::ConnectError;
+pub(crate) use connect_error::ConnectError;
 pub use counters::{Calls, Counters, LATENCY_BOUNDS, Mailboxes, PeerUsage};
 #[cfg(test)]
 pub(crate) use peers::{AcceptVerdict, AttemptId, DialVerdict, ReachVerdict, UpVerdict};
