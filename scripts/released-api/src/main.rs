@@ -33,39 +33,26 @@ fn main() -> ExitCode {
         return failed("usage: released-api [--write] LIBRARY.json [RE-EXPORTED.json...]");
     }
     let items = match items(files) {
-        Ok(items) => BTreeSet::from_iter(items.iter().map(|item| with_former_paths(item))),
+        Ok(items) => items,
         Err(error) => return failed(&format!("{}: {error}", files.join(", "))),
     };
-    let released: BTreeSet<String> = match fs::read_to_string(&list) {
-        Ok(text) => text.lines().map(str::to_owned).collect(),
-        Err(error) => return failed(&format!("{}: {error}", list.display())),
-    };
     if is_release {
-        // The items of earlier releases must stay, also those that are hidden today.
-        let lines = released.union(&items).map(|item| format!("{item}\n"));
+        let lines = items.iter().map(|item| format!("{item}\n"));
         return match fs::write(&list, String::from_iter(lines)) {
             Ok(()) => ExitCode::SUCCESS,
             Err(error) => failed(&format!("{}: {error}", list.display())),
         };
     }
+    let released: BTreeSet<String> = match fs::read_to_string(&list) {
+        Ok(text) => text.lines().map(str::to_owned).collect(),
+        Err(error) => return failed(&format!("{}: {error}", list.display())),
+    };
     let faults = faults(&released, &items);
     for fault in &faults {
         println!("{fault}");
     }
     println!("{} released items, {} faults", released.len(), faults.len());
     ExitCode::from(u8::from(!faults.is_empty()))
-}
-
-/// Some items also have a former path, which is hidden. rustdoc writes that one in signatures if it
-/// shows hidden items, which it does for a check, and not for a release.
-fn with_former_paths(item: &str) -> String {
-    let item = item.replace("protocols::dist::", "dist::");
-    let item = item.replace("protocols::epmd::", "epmd::");
-    if item.starts_with("pub struct ") {
-        return item;
-    }
-    let item = item.replace("node::ServerBuilder<", "node::Starting<");
-    item.replace("gen_server::ReplyTo<", "gen_server::From<")
 }
 
 fn failed(message: &str) -> ExitCode {
@@ -129,52 +116,12 @@ fn is_left_out(item: &str) -> bool {
     LEFT_OUT.contains(&name)
 }
 
-/// Each error converts into a box, so this bound accepts all that the released one did.
-fn taking_boxed_errors(item: &str) -> String {
-    let wider =
-        "impl<'a, E: core::convert::Into<alloc::boxed::Box<(dyn core::error::Error + 'a)>>>";
-    item.replace("impl<E: core::error::Error>", wider)
-}
-
-/// Returns an `async fn` as the function that it stands for. Only that can have `#[track_caller]`.
-fn returning_a_future(item: &str) -> String {
-    let function = item.strip_prefix("pub async fn ");
-    match function.and_then(|function| function.split_once(") -> ")) {
-        Some((head, output)) => {
-            format!("pub fn {head}) -> impl core::future::future::Future<Output = {output}>")
-        }
-        None => item.to_owned(),
-    }
-}
-
-/// The released list has no public path for a hidden type, but today's list has one.
-fn is_only_spelled_out(item: &str, items: &BTreeSet<String>) -> bool {
-    if let Some(path) = item.strip_prefix("pub use ") {
-        return items.iter().any(|it| it.ends_with(&format!(" {path}")));
-    }
-    let without_modules = |item: &str| {
-        let is_module = |part: &&str| part.chars().all(|it| it.is_lowercase() || it == '_');
-        let words = item.split([' ', '<', '>', '(', ')']);
-        let words = words.map(|word| word.split("::").skip_while(is_module).collect());
-        words.collect::<Vec<String>>()
-    };
-    (item.contains("crate::") || item.contains("beamlink_"))
-        && items
-            .iter()
-            .any(|it| without_modules(it) == without_modules(item))
-}
-
 /// What would keep a program from compiling that was written for the `released` items.
 fn faults(released: &BTreeSet<String>, items: &BTreeSet<String>) -> Vec<String> {
-    let released = &with_new_names(released, items);
     let gone = released.difference(items);
-    let gone = gone.filter(|item| !items.contains(&taking_any_str(item)));
-    let gone = gone.filter(|item| !items.contains(&taking_boxed_errors(item)));
-    let gone = gone.filter(|item| !items.contains(&returning_a_future(item)));
     // No program can call `drop`.
     let gone =
         gone.filter(|item| !item.contains("::Drop for ") && !item.ends_with("::drop(&mut self)"));
-    let gone = gone.filter(|item| !is_only_spelled_out(item, items));
     let gone = gone.map(|item| format!("gone or changed: {item}"));
     let grown = items.difference(released).filter_map(|item| {
         let path = item.strip_prefix("pub beamlink::")?;
@@ -203,43 +150,6 @@ fn faults(released: &BTreeSet<String>, items: &BTreeSet<String>) -> Vec<String> 
     gone.chain(grown).collect()
 }
 
-/// Returns a function or a `From` with `&str` for each parameter that was a `&'static str`. It
-/// accepts all that it accepted before.
-fn taking_any_str(item: &str) -> String {
-    let starts = ["pub fn ", "pub async fn ", "impl core::convert::From<"];
-    if !starts.iter().any(|start| item.starts_with(start)) {
-        return item.to_owned();
-    }
-    let (parameters, result) = item.split_at(item.find(" -> ").unwrap_or(item.len()));
-    parameters.replace("&'static str", "&str") + result
-}
-
-/// Returns the released items with the new names of types that have one. Programs can use the old name as long as there is a
-/// `pub type Old = New`.
-fn with_new_names(released: &BTreeSet<String>, items: &BTreeSet<String>) -> BTreeSet<String> {
-    let aliases = items.difference(released).filter_map(|item| {
-        let (old, new) = item.strip_prefix("pub type ")?.split_once(" = ")?;
-        Some((old, new))
-    });
-    let aliases: Vec<(&str, &str)> = aliases.collect();
-    let rename = |item: &String| {
-        let mut item = item.clone();
-        for (old, new) in &aliases {
-            let mut from = 0;
-            while let Some(at) = item[from..].find(old).map(|at| at + from) {
-                let end = at + old.len();
-                let is_longer = item[end..].starts_with(|c: char| c.is_alphanumeric() || c == '_');
-                from = if is_longer { end } else { at + new.len() };
-                if !is_longer {
-                    item.replace_range(at..end, new);
-                }
-            }
-        }
-        item
-    };
-    released.iter().map(rename).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -264,41 +174,6 @@ mod tests {
         let released = set(&["pub fn beamlink::a()", "pub fn beamlink::b()"]);
         let items = set(&["pub fn beamlink::b(u8)"]);
         assert_eq!(faults(&released, &items).len(), 2);
-    }
-
-    #[test]
-    fn only_a_parameter_may_lose_its_static_lifetime() {
-        let released = set(&["pub fn beamlink::a(&'static str) -> &'static str"]);
-        let faults_with = |item| faults(&released, &set(&[item])).len();
-        assert_eq!(faults_with("pub fn beamlink::a(&str) -> &'static str"), 0);
-        assert_eq!(faults_with("pub fn beamlink::a(&str) -> &str"), 1);
-    }
-
-    #[test]
-    fn an_async_function_may_return_its_future() {
-        let released = set(&["pub async fn beamlink::a(&str) -> u8"]);
-        let faults_with = |item| faults(&released, &set(&[item])).len();
-        let future = "pub fn beamlink::a(&str) -> impl core::future::future::Future<Output = u8>";
-        assert_eq!(faults_with(future), 0);
-        assert_eq!(faults_with("pub fn beamlink::a(&str) -> u8"), 1);
-    }
-
-    #[test]
-    fn a_type_may_get_another_name_if_the_old_one_stays() {
-        let released = set(&[
-            "pub struct beamlink::A",
-            "pub fn beamlink::A::f(&beamlink::A, beamlink::AB)",
-        ]);
-        let items = |alias: &'static str| {
-            set(&[
-                "pub struct beamlink::New",
-                "pub fn beamlink::New::f(&beamlink::New, beamlink::AB)",
-                alias,
-            ])
-        };
-        let faults_with = |alias| faults(&released, &items(alias)).len();
-        assert_eq!(faults_with("pub type beamlink::A = beamlink::New"), 0);
-        assert_eq!(faults_with("pub type beamlink::B = beamlink::New"), 2);
     }
 
     #[test]
