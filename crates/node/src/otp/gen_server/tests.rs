@@ -25,7 +25,7 @@ impl GenServer for Odd {
     async fn handle_call(
         &mut self,
         _: (),
-        _: From<f64>,
+        _: ReplyTo<f64>,
         context: &mut Context<'_, Self>,
     ) -> Answer<f64> {
         context.idle_timeout(Duration::from_millis(50));
@@ -75,7 +75,7 @@ async fn the_name_of_a_server_that_did_not_start_is_free() {
         async fn handle_call(
             &mut self,
             (): (),
-            _: From<()>,
+            _: ReplyTo<()>,
             _: &mut Context<'_, Self>,
         ) -> Answer<()> {
             Answer::Reply(())
