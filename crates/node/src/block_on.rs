@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::{io, thread};
 
-use tokio::runtime::Builder;
+use tokio::runtime::{Builder, Handle};
 use tokio::sync::oneshot;
 
 thread_local! {
@@ -34,8 +34,8 @@ pub fn is_building_runtime() -> bool {
     IS_BUILDING.get()
 }
 
-/// Runs `work` on a new thread, and returns its result. The thread continues if the future is
-/// dropped.
+/// Runs `work` on a new thread, and returns its result. As with `spawn_blocking`, `work` can use
+/// the caller's tokio runtime, and continues if the future is dropped.
 ///
 /// # Errors
 /// Fails if `work` panics, or if the system refuses a thread. In that case tokio's `spawn_blocking`
@@ -44,7 +44,11 @@ pub async fn on_thread<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<T> {
     let (sender, result) = oneshot::channel();
-    let started = thread::Builder::new().spawn(move || drop(sender.send(work())));
+    let tokio = Handle::try_current();
+    let started = thread::Builder::new().spawn(move || {
+        let _entered = tokio.as_ref().map(Handle::enter);
+        let _ = sender.send(work());
+    });
     started
         .map_err(|error| io::Error::new(error.kind(), format!("cannot start a thread: {error}")))?;
     result
