@@ -63,9 +63,8 @@ groups:
         # The cluster is split, or a store does not work. Wait, because a restart causes that, too.
         # The limits are just below whole minutes, so that jitter does not cost another scrape.
         expr: >-
-          (beamlink_cluster_fault_seconds{code=~"partitioned|overlapping-partition|missing-edge"}
-          or beamlink_cluster_fault_seconds{code=~"host-silent|mnesia-split|swarm-stuck|disk-full"}
-          or beamlink_cluster_fault_seconds{code=~"no-quorum|no-leader|store-stopped"}
+          (beamlink_cluster_fault_seconds{code=~"partitioned|host-silent|mnesia-split|swarm-stuck"}
+          or beamlink_cluster_fault_seconds{code=~"no-quorum|no-leader|store-stopped|disk-full"}
           or beamlink_cluster_fault_seconds{code=~"split-brain|members-differ"}) > 175
         labels: {severity: critical}
         annotations:

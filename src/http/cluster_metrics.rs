@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use axum::extract::State;
 use axum::response::Response;
-use beamlink::doctor::{Examined, Facts, Finding, Severity, Survey, findings};
+use beamlink::doctor::{Code, Examined, Facts, Finding, Severity, Survey, findings};
 
 use super::exposition::{Exposition, Kind};
 use super::live::Feed;
@@ -17,8 +17,8 @@ use super::metrics::respond;
 use super::past::found;
 use crate::lock::Lock;
 
-/// Durations start again after a longer gap between two scrapes, because a fault may have ended
-/// meanwhile. Prometheus regards a series as ended after the same time.
+/// A node's fault is forgotten if no scrape has found it for this long. Prometheus regards a series
+/// as ended after the same time.
 const STALE: Duration = Duration::from_secs(5 * 60);
 
 /// The state of the route.
@@ -28,12 +28,14 @@ pub(super) struct Scrapes {
     faults: Arc<Mutex<Faults>>,
 }
 
-/// The faults of the latest scrape.
+/// When scrapes have found each code for each node or host.
 #[derive(Debug, Default)]
-struct Faults {
-    at: Option<Instant>,
-    /// When each code was first found for each node or host.
-    since: BTreeMap<(&'static str, String), Instant>,
+struct Faults(BTreeMap<(&'static str, String), Seen>);
+
+#[derive(Debug)]
+struct Seen {
+    first: Instant,
+    last: Instant,
 }
 
 /// What one scrape has found. The default is a cluster that could not be examined.
@@ -86,29 +88,41 @@ impl Scrapes {
 impl Faults {
     /// Records the faults among `findings`, and returns the longest duration for each code.
     ///
-    /// A fault lasts while every scrape finds its code for the same node or host. Prometheus's
-    /// `for` sees only the code, and would take a rolling restart for one long fault.
+    /// A duration counts from the first finding about the same node or host, and starts again if a
+    /// scrape lacks the code. Prometheus's `for` sees only the code, and would take a rolling
+    /// restart for one long fault.
     fn update(&mut self, now: Instant, findings: &[Finding]) -> BTreeMap<&'static str, Duration> {
-        let mut earlier = std::mem::take(&mut self.since);
-        if self.at.replace(now).is_some_and(|at| now - at > STALE) {
-            earlier.clear();
-        }
+        self.0.retain(|_, seen| now - seen.last <= STALE);
         let mut durations = BTreeMap::new();
         let is_fault = |finding: &&Finding| finding.severity == Severity::Fault;
         for fault in findings.iter().filter(is_fault) {
-            let code = fault.code.name();
+            let code = timed_as(fault.code).name();
             let mut subjects = found(fault).nodes;
             if subjects.is_empty() {
                 subjects.push(String::new());
             }
-            for key in subjects.into_iter().map(|subject| (code, subject)) {
-                let since = earlier.get(&key).copied().unwrap_or(now);
-                self.since.insert(key, since);
+            for subject in subjects {
+                let new = Seen {
+                    first: now,
+                    last: now,
+                };
+                let seen = self.0.entry((code, subject)).or_insert(new);
+                seen.last = now;
                 let longest: &mut Duration = durations.entry(code).or_default();
-                *longest = (now - since).max(*longest);
+                *longest = (now - seen.first).max(*longest);
             }
         }
+        self.0.retain(|(code, _), _| durations.contains_key(code));
         durations
+    }
+}
+
+/// Returns the code under which a fault's duration counts. All shapes of a partition share one,
+/// because they alternate: `global` disconnects nodes, and libcluster connects them again.
+fn timed_as(code: Code) -> Code {
+    match code {
+        Code::MissingEdge | Code::OverlappingPartition => Code::Partitioned,
+        other => other,
     }
 }
 
@@ -142,7 +156,7 @@ impl Examination {
 
 #[cfg(test)]
 mod tests {
-    use beamlink::doctor::{Code, Subject};
+    use beamlink::doctor::Subject;
 
     use super::*;
 
@@ -163,13 +177,33 @@ mod tests {
     }
 
     #[test]
-    fn a_fault_lasts_while_each_scrape_finds_it_for_the_same_node() {
+    fn a_fault_lasts_from_its_first_finding_about_the_same_node() {
         let spreading = durations(&[(0, &[1]), (60, &[1, 2]), (120, &[1, 2]), (180, &[2])]);
         assert_eq!(spreading, [0, 60, 120, 120]);
-        let rolling = durations(&[(0, &[1]), (60, &[1]), (120, &[2]), (180, &[3]), (240, &[1])]);
+        let rolling = durations(&[(0, &[1]), (60, &[1]), (120, &[2]), (180, &[3]), (400, &[1])]);
         assert_eq!(rolling, [0, 60, 0, 0, 0]);
         assert_eq!(durations(&[(0, &[1]), (3600, &[1])]), [0, 0]);
         assert_eq!(durations(&[(0, &[]), (60, &[])]), [0, 60]);
+    }
+
+    /// A firewall between two members fired no alert, because the code and its nodes kept changing.
+    #[test]
+    fn a_partition_lasts_while_its_shape_changes() {
+        let (begin, mut faults) = (Instant::now(), Faults::default());
+        let mut scrape = |second, code, nodes: &[u32]| {
+            let now = begin + Duration::from_secs(second);
+            let durations = faults.update(now, &[finding(code, nodes)]);
+            durations.get("partitioned").map(Duration::as_secs)
+        };
+        assert_eq!(scrape(0, Code::MissingEdge, &[1, 2]), Some(0));
+        assert_eq!(scrape(60, Code::Partitioned, &[1]), Some(60));
+        assert_eq!(scrape(120, Code::Partitioned, &[2]), Some(120));
+        assert_eq!(
+            scrape(180, Code::OverlappingPartition, &[1, 2, 3]),
+            Some(180)
+        );
+        assert_eq!(scrape(240, Code::MemberDown, &[1]), None);
+        assert_eq!(scrape(300, Code::Partitioned, &[1]), Some(0));
     }
 
     #[test]
