@@ -1063,15 +1063,15 @@ codes! {
     }
     ClusterMonitorCrashes = "cluster-monitor-crashes", ExEsdb, Hint {
         title: "Nodes that come and go can erase ExESDB's store",
-        means: "four such events within 6 s, by guests or real nodes, make all these nodes delete \
-            their replicas",
+        means: "a node deletes its replica if four nodes or guests join or leave within 6 s, \
+            unless a guest has protected it since its start",
         remedy: restarts(
             "set `ELIXIR_ERL_OPTIONS=\"-phoenix_pubsub name ex_esdb_system\"` in the environment \
              of every ExESDB node and gateway. The command that the doctor prints has the same \
              effect on the running nodes, until they start again"
         ),
         more: "This is a fault if more than one guest is visible, because their departure alone \
-            can erase the store. See docs/SAFETY.md.",
+            can erase an unprotected replica. See docs/SAFETY.md.",
     }
     CertificateUnverifiable = "certificate-unverifiable", Nodes, Hint {
         title: "beamlink cannot verify a certificate",

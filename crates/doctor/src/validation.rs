@@ -242,7 +242,7 @@ pub fn store_check(nodes: &[Examined], services: &BTreeMap<NodeName, Services>) 
 }
 
 /// Checks that at most one guest, such as a beamlink node, is visible to ExESDB nodes whose
-/// `ClusterMonitor` crashes on each `nodeup` and `nodedown`. More guests put the store at risk. The
+/// `ClusterMonitor` has the defect, protected or not. More guests put the store at risk. The
 /// outcome is [`Outcome::Absent`] if no node has this defect.
 pub fn guests_check(nodes: &[Examined], services: &BTreeMap<NodeName, Services>) -> Check {
     let Some(defect) = of_defect(nodes, services) else {

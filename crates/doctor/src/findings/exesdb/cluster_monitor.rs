@@ -1,10 +1,11 @@
-//! ExESDB nodes whose `ClusterMonitor` crashes at each `nodeup` and `nodedown`.
+//! ExESDB nodes whose `ClusterMonitor` crashes at each `nodeup` and `nodedown`, unless a guest has
+//! protected it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::NodeName;
-use crate::cluster::exesdb::fix_command;
 use crate::cluster::exesdb::store::{listed, too_many_guests};
+use crate::cluster::exesdb::{Defect, fix_command};
 use crate::code::{Code, STOP_WRITES};
 use crate::finding::Finding;
 use crate::findings::majority::{answered, subject};
@@ -20,15 +21,21 @@ pub(crate) fn finding(
     services: &BTreeMap<NodeName, Services>,
 ) -> Option<Finding> {
     let gateway = |node: &Examined| services.get(&node.node)?.gateway.as_ref().ok()?.as_ref();
-    let has_defect = |node: &&Examined| gateway(node).is_some_and(|it| it.has_defect);
-    let affected: Vec<&Examined> = all.iter().filter(has_defect).collect();
+    let defect = |node: &Examined| gateway(node)?.defect;
+    let affected = Vec::from_iter(all.iter().filter(|node| defect(node).is_some()));
     let command = fix_command(&affected.first()?.node);
-    let mut seen = "ExESDB's ClusterMonitor crashes at each nodeup and nodedown".to_owned();
+    let with = |state| {
+        let nodes = affected.iter().filter(|node| defect(node) == Some(state));
+        Vec::from_iter(nodes.map(|node| node.node.clone()))
+    };
+    let mut seen = symptom(&with(Defect::Unprotected), &with(Defect::Protected));
     let hidden = affected.iter().filter_map(|node| gateway(node));
     let hidden: BTreeSet<NodeName> = hidden.flat_map(|it| it.hidden_guests.clone()).collect();
     if !hidden.is_empty() {
         let hidden = listed(&Vec::from_iter(hidden));
-        seen += &format!(". It allows only one visible guest, and beamlink keeps {hidden} hidden");
+        seen += &format!(
+            ". The defect allows only one visible guest, and beamlink keeps {hidden} hidden"
+        );
     }
     let nodes = affected.iter().map(|node| node.node.clone()).collect();
     let mut finding = Finding::new(Code::ClusterMonitorCrashes, subject(nodes), seen);
@@ -48,8 +55,26 @@ pub(crate) fn finding(
     Some(finding.command(Purpose::Fix, command))
 }
 
+/// Returns what the doctor has seen on the nodes with the defect.
+fn symptom(unprotected: &[NodeName], protected: &[NodeName]) -> String {
+    let crashes = "ExESDB's ClusterMonitor crashes at each nodeup and nodedown";
+    let protection = "only until that node restarts";
+    match (unprotected, protected) {
+        (_, []) => crashes.to_owned(),
+        ([], _) => format!(
+            "ExESDB's ClusterMonitor has a defect. A guest has protected it on each node, but \
+             {protection}"
+        ),
+        _ => format!(
+            "{crashes} on {}. A guest has protected it on each other node, but {protection}",
+            listed(unprotected)
+        ),
+    }
+}
+
 /// Returns the sentences on stopping the writes. The first has the commands that fix the running
-/// nodes, unless all are known to have the fix, because a writer that leaves crashes the monitor.
+/// nodes, unless all are known to have the fix, because a writer that leaves can crash the
+/// monitor.
 pub(super) fn stop_writes(all: &[Examined], services: &BTreeMap<NodeName, Services>) -> Vec<Steps> {
     match fix_commands(all, services) {
         None => vec![passive(STOP_WRITES)],
@@ -67,7 +92,7 @@ pub(super) fn fix_commands(
 ) -> Option<Steps> {
     let is_fixed = |node: &Examined| {
         let gateway = services.get(&node.node).map(|services| &services.gateway);
-        matches!(gateway, Some(Ok(Some(gateway))) if !gateway.has_defect)
+        matches!(gateway, Some(Ok(Some(gateway))) if gateway.defect.is_none())
     };
     let silent = Vec::from_iter(all.iter().filter(|node| node.is_silent()));
     // Also send the command to a fixed node if it lists a node that has not answered us. That node
@@ -96,7 +121,8 @@ mod tests {
     use crate::cluster::exesdb::FIX;
     use crate::survey::{Gateway, Reach};
 
-    /// The BEAMs a, b and c list the `visible` ones of the guests x and y.
+    /// The BEAMs a, b and c list the `visible` ones of the guests x and y. A capital letter in
+    /// `affected` stands for a protected node.
     fn found(affected: &str, visible: &str) -> Option<Finding> {
         let name = |letter: char| format!("{letter}@h").parse::<NodeName>().unwrap();
         let node = |letter: char| Examined {
@@ -110,9 +136,12 @@ mod tests {
             stores: None,
             others: Vec::new(),
         };
-        let defect = Services {
+        let with_defect = |letter: char| Services {
             gateway: Ok(Some(Gateway {
-                has_defect: true,
+                defect: Some(match letter.is_uppercase() {
+                    true => Defect::Protected,
+                    false => Defect::Unprotected,
+                }),
                 hidden_guests: vec![name('z')],
                 ..Gateway::default()
             })),
@@ -120,7 +149,7 @@ mod tests {
         };
         let services = affected
             .chars()
-            .map(|letter| (name(letter), defect.clone()));
+            .map(|letter| (name(letter.to_ascii_lowercase()), with_defect(letter)));
         finding(
             &"abcxy".chars().map(node).collect::<Vec<_>>(),
             &services.collect(),
@@ -142,6 +171,21 @@ mod tests {
             "{two}"
         );
         assert_eq!(two.severity, Severity::Fault);
+    }
+
+    #[test]
+    fn a_protected_node_keeps_the_hint_and_is_not_said_to_crash() {
+        let unprotected = found("bc", "x").unwrap();
+        for (affected, crash) in [("BC", None), ("Bc", Some("nodedown on c@h. "))] {
+            let finding = found(affected, "x").unwrap();
+            assert_eq!(finding.subject, unprotected.subject);
+            assert_eq!(finding.remedy, unprotected.remedy);
+            assert_eq!(finding.evidence, unprotected.evidence);
+            let seen = &finding.seen;
+            assert_eq!(seen.contains("crashes"), crash.is_some(), "{seen}");
+            assert!(crash.is_none_or(|crash| seen.contains(crash)), "{seen}");
+            assert!(seen.contains("only until that node restarts"), "{seen}");
+        }
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! What a node says about the gateway of ExESDB, which each of its nodes runs.
 
 use crate::NodeName;
-use crate::cluster::exesdb;
+use crate::cluster::exesdb::{self, Defect};
 use crate::otp::erpc::Script;
 use crate::survey::facts::Facts;
 use crate::survey::peer::Peer;
@@ -14,8 +14,8 @@ pub(crate) struct Gateway {
     pub(crate) version: Option<String>,
     /// The stores for which it has a gateway worker.
     pub(crate) workers: Vec<String>,
-    /// Whether its `ClusterMonitor` crashes at each `nodeup` and `nodedown`.
-    pub(crate) has_defect: bool,
+    /// The state of its `ClusterMonitor`, if that has ExESDB's defect.
+    pub(crate) defect: Option<Defect>,
     /// The guests that are connected to it as hidden nodes because of that defect.
     pub(crate) hidden_guests: Vec<NodeName>,
     /// The data directory of the node's stores and the KiB that are free there, if known.
@@ -40,22 +40,21 @@ impl Gateway {
         let (runtime, node) = (peer.runtime(), peer.node());
         let script = Script::new(include_bytes!("gateway_workers.etf"));
         let script = script.import("StoreIds", exesdb::Replicas::store_ids());
-        let (answer, has_defect) =
-            tokio::join!(peer.run(script), exesdb::has_defect(runtime, node),);
+        let (answer, defect) = tokio::join!(peer.run(script), exesdb::defect(runtime, node));
         let (version, workers, disk, joining, suspended, in_rescue) = answer.ok()?;
-        let has_defect = has_defect.ok()?;
+        let defect = defect.ok()?;
         let names = |ids: Vec<Atom>| Vec::from_iter(ids.iter().map(|id| id.as_str().to_owned()));
         Some(Gateway {
             version,
             workers: names(workers),
-            has_defect,
+            defect,
             disk,
             joining: names(joining),
             suspended: names(suspended),
             in_rescue: names(in_rescue),
-            hidden_guests: match has_defect {
-                true => exesdb::hidden_guests(runtime, node).await.ok()?,
-                false => Vec::new(),
+            hidden_guests: match defect {
+                Some(_) => exesdb::hidden_guests(runtime, node).await.ok()?,
+                None => Vec::new(),
             },
         })
     }

@@ -334,9 +334,9 @@ fn beside_a_lone_node_a_member_gets_the_warning_unless_its_replica_is_empty() {
 /// Writers that left a lone node with the defect once erased its store before the export.
 #[test]
 fn a_lone_node_is_fixed_before_the_writes_stop_unless_it_is_known_to_have_the_fix() {
-    let known = |has_defect| {
+    let known = |has_defect: bool| {
         Ok(Some(Gateway {
-            has_defect,
+            defect: has_defect.then_some(crate::cluster::exesdb::Defect::Protected),
             ..Gateway::default()
         }))
     };

@@ -388,7 +388,7 @@ fn the_deletion_of_a_replica_without_a_leader_has_no_placeholder_left() {
 pub(in crate::findings) fn remedy_with_defect(mut survey: Survey, code: Code) -> String {
     for services in survey.services.values_mut() {
         if let Ok(Some(gateway)) = &mut services.gateway {
-            gateway.has_defect = true;
+            gateway.defect = Some(crate::cluster::exesdb::Defect::Unprotected);
         }
     }
     let mut found = crate::findings(&survey).into_iter();
