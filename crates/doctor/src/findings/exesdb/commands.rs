@@ -147,10 +147,11 @@ pub(super) enum Count {
     Replicas(usize),
     /// The user fills in the number of members.
     Unknown,
-    /// The named nodes run, and their stores work. This needs at least two names.
+    /// The named nodes run, and no store has a fault. This needs at least two names.
     Any,
 }
 
+/// Returns the `beamlink validate` command that begins with `nodes`, and waits for `count`.
 pub(super) fn wait<'a>(nodes: impl IntoIterator<Item = &'a NodeName>, count: Count) -> String {
     let nodes = BTreeSet::from_iter(nodes.into_iter().map(|node| quoted(node.as_str())));
     let nodes = Vec::from_iter(nodes).join(" ");

@@ -38,8 +38,8 @@ pub(super) fn of_stores<'a>(
     stores
 }
 
-/// Returns the command that waits until each store runs on all of its members. If the stores have
-/// one size, it names only `nodes`.
+/// Returns the command that waits until each store runs on all of its members. It names `nodes` and
+/// the number of members, or all members if no single number is known to fit all stores.
 pub(super) fn wait<'a>(
     nodes: impl IntoIterator<Item = &'a NodeName>,
     all: &[Examined],
@@ -48,7 +48,8 @@ pub(super) fn wait<'a>(
     let stores = of_stores(all, services);
     let sizes = BTreeSet::from_iter(stores.values().map(|store| store.all.len()));
     let members = BTreeSet::from_iter(stores.values().flat_map(|store| &store.all).copied());
-    // A node that boots is not a member yet, and may have ExESDB only as a dependency.
+    // A booting node that is not a member makes the number uncertain: it may join a store, or have
+    // ExESDB only as a dependency.
     let may_join = |node: &&Examined| {
         node.is_starting() && node.has_exesdb(services) && !members.contains(&node.node)
     };

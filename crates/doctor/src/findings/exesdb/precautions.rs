@@ -72,7 +72,7 @@ pub(crate) struct Context {
     /// Whether the doctor could not examine what it was asked to. The report then fails even if it
     /// has no fault.
     pub(crate) could_not_look: bool,
-    /// See [`are_silent`].
+    /// Whether the user has named nodes, and none of them has answered.
     pub(crate) named_are_silent: bool,
 }
 

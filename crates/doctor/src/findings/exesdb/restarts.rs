@@ -66,6 +66,7 @@ fn sources<'a>(
             }
             _ => true,
         };
+        // Prefer a node that is known to have events, and then one that may have some.
         let nodes = all.iter().filter(is_source);
         let best = nodes.min_by_key(|node| (streams(node) <= Some(0), !may_have_events(node)));
         let best = best.filter(|_| !is_foreign(store, services));
@@ -78,7 +79,7 @@ fn sources<'a>(
     sources
 }
 
-/// Returns `None` if no examined node has a replica that needs the advice.
+/// Returns the warning and the steps, or `None` if no examined node has a replica that needs them.
 fn advice(
     found: &[Finding],
     all: &[Examined],
@@ -122,6 +123,7 @@ fn advice(
     })
 }
 
+/// Returns the state of each store that is not foreign.
 fn exesdb_stores(all: &[Examined], services: &BTreeMap<NodeName, Services>) -> Vec<Judgement> {
     let mut stores = judgements(all, services);
     stores.retain(|store, _| !is_foreign(store, services));
@@ -200,8 +202,14 @@ fn procedure(
         "{begin} one node at a time, with `{FIX}`. After each, wait until "
     ))
     .command(wait)
-    .text(" succeeds. For a new cookie or gossip secret, see the table in section 6");
-    let finish = Steps::sentences(compare).text(". Then start the writes");
+    // Without `--replicas`, the command does not miss a store that a node has yet to start.
+    .text(match sources.len() {
+        1 => " succeeds",
+        _ => " succeeds, and the doctor shows the node's store again",
+    })
+    .text(". For a new cookie or gossip secret, see the table in section 6");
+    let finish =
+        Steps::sentences(compare).text(". Then start the writes, and move the directory away");
     vec![
         fix,
         stop,
