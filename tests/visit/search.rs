@@ -111,6 +111,12 @@ fn the_node_of_this_host_is_taken_only_if_it_is_in_the_cluster_of_the_peers() {
             let mut named = command(ground, &format!("{line} ."), "b@localhost");
             expect(&mut named, 0, "found app@localhost");
         }
+        let mut beside_absent_peer = command(&own, "events streams", "b@localhost");
+        expect(
+            &mut beside_absent_peer,
+            12,
+            "found ex_esdb@localhost, which",
+        );
         let _others = own.with_two_more();
         let mut streams = command(&own, "events streams", "b@localhost");
         expect(&mut streams, 0, "found ex_esdb@localhost");

@@ -129,8 +129,8 @@ impl Visit {
         }
     }
 
-    /// Marks the visit as one that does not only look. At a borrowed port, it then refuses a node
-    /// with another name.
+    /// Marks the visit as one that runs code, sends or writes. At a borrowed port, it then refuses
+    /// a node with another name.
     pub(super) fn act(&mut self) {
         self.acts = true;
         let required = match &self.plan {

@@ -176,7 +176,8 @@ async fn connect(
             leave_if_last(first, &settings).await;
             match connected {
                 Ok(beam) => return Ok(beam.map(|(visitor, found)| (Rc::new(visitor), found))),
-                // Wait without comparing, because a node has a new offset after its restart.
+                // A command that waits for an absent node skips the comparison, because the node
+                // has a new offset after its restart.
                 Err(Missed::Absent(last, _)) if command.waits() => settings = *last,
                 Err(Missed::Absent(_, failure) | Missed::Unproven(failure)) => return Err(failure),
             }

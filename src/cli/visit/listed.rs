@@ -194,9 +194,12 @@ async fn offset_through(
 
 fn unanswered(first: &Visitor, error: RpcError) -> Failure {
     let mut failure = Failure::from(error);
+    let advice = match failure.exit {
+        Exit::Timeout => "try again with a longer --timeout, or name the node without --all",
+        _ => "name the node without --all",
+    };
     failure.message = format!(
-        "{} did not answer when asked which node it lists by this name ({}); try again with a \
-         longer --timeout, or name the node without --all",
+        "{} did not answer when asked which node it lists by this name ({}); {advice}",
         first.peer(),
         failure.message
     );

@@ -76,7 +76,8 @@ impl fmt::Display for OtherSide {
             ),
             OtherSide::Silent(nodes) => write!(
                 f,
-                "there is no answer from {}, where another side of the store may run",
+                "there is no answer from {}, where another side of the store may run, so repeat \
+                 the export once all nodes answer",
                 listed(nodes)
             ),
             OtherSide::Unknown => {
