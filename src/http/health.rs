@@ -38,9 +38,13 @@ impl Listing {
         }
     }
 
-    fn warning(&self) -> Option<String> {
+    /// Returns the warning. `is_visible_to_some` says whether a visible connection remains.
+    fn warning(&self, is_visible_to_some: bool) -> Option<String> {
         match self {
             Listing::Listed => None,
+            Listing::Hidden(why) if is_visible_to_some => Some(format!(
+                "only in the Node.list() of earlier peers since {why}"
+            )),
             Listing::Hidden(why) => Some(format!("not in Node.list() since {why}")),
             Listing::Waiting(why) => Some(format!("not in Node.list() yet: {why}")),
             Listing::Alone => Some("not in Node.list(): no member is connected".to_owned()),
@@ -98,6 +102,7 @@ impl Health {
             observer.runtime().why_hidden(),
             observer.why_waiting(),
         );
+        let is_visible_to_some = observer.runtime().peers().iter().any(|peer| !peer.hidden);
         let ready = reasons.is_empty();
         Health {
             status: if ready { "ok" } else { "not ready" },
@@ -111,7 +116,7 @@ impl Health {
             reasons,
             warnings: Vec::from_iter(
                 listing
-                    .warning()
+                    .warning(is_visible_to_some)
                     .into_iter()
                     .chain(observer.refusing_members()),
             ),
@@ -162,7 +167,10 @@ mod tests {
             let [why_hidden, why_waiting] =
                 [why_hidden, why_waiting].map(|why| why.map(str::to_owned));
             assert_eq!(Listing::of(has_member, why_hidden, why_waiting), expected);
-            assert_eq!(expected.warning().is_none(), expected == Listing::Listed);
+            assert_eq!(
+                expected.warning(false).is_none(),
+                expected == Listing::Listed
+            );
         }
     }
 }

@@ -138,6 +138,11 @@ fn a_node_behind_a_firewall_returns_at_its_first_dial_and_is_protected() {
             node.kill9();
             member.wait_until("length(Node.list())", "1", LIMIT);
         }
+        // Nobody can answer for a node that dials the guest first, so it is protected afterwards.
+        let mut node = exesdb(&ground, "b", 1);
+        let connect = format!("Node.connect(:{})", ground.guest(2));
+        assert_eq!(node.value(&connect), "true", "{}", guest.stderr());
+        node.wait_until(SETTING, PROTECTED, LIMIT);
     });
 }
 

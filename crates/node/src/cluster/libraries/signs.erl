@@ -3,6 +3,7 @@
 %%   Applications  the applications of those libraries
 %%   Guest         the name of the guest
 %%   Alternative   another name that the guest could take
+%%   Visitor       a name such as that of the guest's temporary hidden node
 %%
 %% Returns the map at the end. Besides flags it has only atoms, so no state leaves the node.
 
@@ -19,15 +20,16 @@ Answers = case lists:any(fun erlang:is_tuple/1, Versions) of
 
         %% Returns the part in parentheses of each registered name that matches. One native search
         %% covers all names, because a node may have very many.
+        Lines = lists:join($\n, lists:map(fun erlang:atom_to_binary/1, registered())),
+        Names = iolist_to_binary(Lines),
         Matching = fun(Pattern) ->
-            Names = lists:join($\n, lists:map(fun erlang:atom_to_binary/1, registered())),
             case re:run(Names, Pattern, [global, multiline, {capture, all_but_first, binary}]) of
                 {match, Parts} -> lists:append(Parts);
                 nomatch -> []
             end
         end,
 
-        %% Returns the process of that name in a list, or no process unless it is a supervisor.
+        %% Returns `[Pid]' if a supervisor is registered under `Name', and otherwise `[]'.
         Supervisor = fun(Name) ->
             try
                 Pid = whereis(binary_to_existing_atom(Name)),
@@ -45,8 +47,8 @@ Answers = case lists:any(fun erlang:is_tuple/1, Versions) of
         end,
 
         Ring = fun(Application, Accepts) ->
-            [{Kind, Application} || {Kind, Name} <- [{ring, Guest}, {alternative, Alternative}],
-                                    Accepts(Name)]
+            Candidates = [{ring, Guest}, {alternative, Alternative}, {visitor, Visitor}],
+            [{Kind, Application} || {Kind, Name} <- Candidates, Accepts(Name)]
         end,
 
         %% A fixed ring has two empty lists, but so has a monitoring ring that accepts every name.
@@ -115,5 +117,6 @@ Uptime = erlang:monotonic_time() - erlang:system_info(start_time),
 #{hides => proplists:get_all_values(hides, Answers),
   rings => proplists:get_all_values(ring, Answers),
   rings_of_alternative => proplists:get_all_values(alternative, Answers),
+  rings_of_visitor => proplists:get_all_values(visitor, Answers),
   is_complete => not lists:member(unanswered, Answers),
   is_booted => erlang:convert_time_unit(Uptime, native, second) >= 120}.

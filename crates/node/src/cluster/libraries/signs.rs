@@ -1,6 +1,6 @@
 //! Asks nodes for the *signs* that one of their libraries would give work to this node.
 
-use beamlink_wire::RING_SAFE_PREFIX;
+use beamlink_wire::{HIDDEN_NODE_NUMBERS, RING_SAFE_PREFIX};
 use serde::Deserialize;
 
 use super::Library;
@@ -30,6 +30,8 @@ pub(in crate::cluster) struct Signs {
     pub(in crate::cluster) hides: Vec<Library>,
     /// A hash ring that gives keys to this node, hidden or not.
     pub(in crate::cluster) ring: Option<Ring>,
+    /// Whether a hash ring accepts the names of temporary hidden nodes.
+    pub(in crate::cluster) has_ring_for_visitors: bool,
     /// Whether each process that was asked has answered.
     pub(in crate::cluster) is_complete: bool,
     /// Whether the node has run for two minutes, and so has started its applications.
@@ -50,6 +52,7 @@ struct Found {
     hides: Vec<Atom>,
     rings: Vec<Atom>,
     rings_of_alternative: Vec<Atom>,
+    rings_of_visitor: Vec<Atom>,
     is_complete: bool,
     is_booted: bool,
 }
@@ -70,6 +73,7 @@ impl From<Found> for Signs {
         Signs {
             hides: libraries(found.hides).collect(),
             ring,
+            has_ring_for_visitors: !found.rings_of_visitor.is_empty(),
             is_complete: found.is_complete,
             is_booted: found.is_booted,
         }
@@ -118,6 +122,10 @@ fn script(own: &NodeName) -> Script {
         .bind("Applications", Term::list(applications))
         .bind("Guest", own.as_str().to_owned())
         .bind("Alternative", ring_safe_name(own))
+        .bind(
+            "Visitor",
+            format!("remsh{}@{}", HIDDEN_NODE_NUMBERS.start, own.host()),
+        )
 }
 
 impl Ring {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::select_ok;
 use rand::seq::IndexedRandom as _;
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
@@ -22,6 +23,8 @@ use crate::{NodeName, log, task};
 /// How long a connected member may take to answer for a new node. After that, the new node itself
 /// is asked too.
 pub(super) const SECOND_HAND: Duration = Duration::from_millis(500);
+/// How many members are asked whether they list a returning node, which may have met only one.
+const MEMBERS_FOR_RETURN: usize = 8;
 /// How long the hidden node waits for the dial of a peer that has answered it with `nok`.
 const AFTER_NOK: Duration = Duration::from_millis(500);
 
@@ -214,36 +217,50 @@ impl Visibility {
     /// question stays open for `LATE_ANSWER`, because a distant member may be the only node that
     /// can answer for a peer behind a firewall.
     pub(super) async fn ask_second_hand(self: &Arc<Self>, peer: &NodeName) {
-        let Some(member) = self.member_other_than(peer) else {
+        let members = self.members_to_ask_about(peer);
+        if members.is_empty() {
             return;
-        };
+        }
         let (this, peer) = (self.clone(), peer.clone());
         let question = task::spawn(async move {
-            let asked = this.unless_permitted(&peer, this.ask_about(&member, &peer));
+            let asked = this.unless_permitted(&peer, this.ask_about(&members, &peer));
             let _ = timeout(LATE_ANSWER, asked).await;
         });
         let _ = timeout(SECOND_HAND, question).await;
     }
 
-    /// Picks a connected member at random that may answer for `peer`. It skips `peer` itself, whose
-    /// connection is dead if it dials again.
-    fn member_other_than(&self, peer: &NodeName) -> Option<NodeName> {
-        let mut members = self.node.upgrade()?.peers();
+    /// Picks connected members at random that may answer for `peer`: several if `peer` returns, and
+    /// otherwise one. It skips `peer` itself, whose connection is dead if it dials again.
+    fn members_to_ask_about(&self, peer: &NodeName) -> Vec<NodeName> {
+        let mut members = self.node.upgrade().map_or(Vec::new(), |node| node.peers());
+        let state = self.state.borrow();
         members.retain(|info| !info.hidden && info.name.is_of_member() && info.name != *peer);
-        members.retain(|info| self.state.borrow().may_answer_for_others(&info.name));
-        Some(members.choose(&mut rand::rng())?.name.clone())
+        members.retain(|info| state.may_answer_for_others(&info.name));
+        let count = if state.has_lapsed(peer) {
+            MEMBERS_FOR_RETURN
+        } else {
+            1
+        };
+        let chosen = members.sample(&mut rand::rng(), count);
+        chosen.map(|info| info.name.clone()).collect()
     }
 
-    /// Asks `member` again whether this node may be visible, if it lists `peer`. The new answer
-    /// then covers `peer` too.
-    async fn ask_about(&self, member: &NodeName, peer: &NodeName) -> Result<(), RpcError> {
+    /// Finds the first of `members` that lists `peer`, and asks it again whether this node may be
+    /// visible. The new answer then covers `peer` too. `members` must not be empty.
+    async fn ask_about(&self, members: &[NodeName], peer: &NodeName) -> Result<(), RpcError> {
         let node = self.node.upgrade();
-        let node = node.ok_or_else(|| RpcError::NoConnection(member.clone()))?;
-        if !mesh::nodes_of(&node, member).await.contains(peer) {
+        let node = &node.ok_or_else(|| RpcError::NoConnection(peer.clone()))?;
+        let lists_peer = members.iter().map(|member| {
+            Box::pin(async move {
+                let is_listed = mesh::nodes_of(node, member).await.contains(peer);
+                is_listed.then_some(member).ok_or(())
+            })
+        });
+        let Ok((member, _)) = select_ok(lists_peer).await else {
             return Ok(());
-        }
+        };
         let _asking = Asking::about(self, peer);
-        self.ask(&node, member, PeerAddress::Unknown).await
+        self.ask(node, member, PeerAddress::Unknown).await
     }
 
     /// Returns the lock for connections to `peer` under our own name.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{Visibility, pause};
 use crate::NodeName;
@@ -26,7 +26,7 @@ impl Visibility {
     }
 
     /// Lets `peer`, to which `over` is connected, ask `nodes` for their signs, and applies them to
-    /// the guest `node`. Returns whether they leave nothing else to decide.
+    /// the guest `node`. Returns whether the signs forbid a visible connection to all of them.
     pub(in crate::cluster) async fn check_libraries(
         &self,
         node: &Runtime,
@@ -99,8 +99,8 @@ impl Visibility {
         self.state.borrow().avoids(peer)
     }
 
-    /// Asks the avoided `peer`, which is at `address`, for its signs again. Forgets it if it cannot
-    /// be reached, because it may be gone for good.
+    /// Asks the avoided `peer`, which is at `address`, for its signs again. Forgets it if it seems
+    /// to be gone for good.
     pub(in crate::cluster) async fn ask_about_ring(
         self: &Arc<Self>,
         peer: &NodeName,
@@ -116,6 +116,10 @@ impl Visibility {
     /// the ring's node and library. This node makes no new connections from then on.
     pub(crate) async fn ring_to_leave(&self) -> Option<(NodeName, Library)> {
         self.wait_for(|state| state.renames_for().is_some()).await;
+        // Wait if a peer sees us, because it may still be handling our `nodeup`.
+        if self.node.upgrade()?.peers().iter().any(|peer| !peer.hidden) {
+            sleep(SHORTEST_CONNECTION).await;
+        }
         self.state.borrow().renames_for().cloned()
     }
 }

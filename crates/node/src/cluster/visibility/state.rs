@@ -124,7 +124,7 @@ pub(crate) enum PeerAnswer {
     Hide(Event),
     /// The peer does not run our question.
     Refused,
-    /// The [signs of libraries](libraries) leave nothing to decide.
+    /// The [signs of libraries](libraries) forbid a visible connection.
     Overruled,
 }
 
@@ -230,6 +230,8 @@ pub(super) struct State {
     avoided: HashMap<NodeName, Avoided>,
     /// The node and the library whose ring makes `join` restart this node under another name.
     renames_for: Option<(NodeName, Library)>,
+    /// Whether a hash ring gives keys to the hidden node, which must then stop as early as it can.
+    is_hidden_node_in_ring: bool,
     actions: VecDeque<Action>,
 }
 
@@ -245,7 +247,7 @@ impl State {
         self.phase_permits(peer) && !self.avoids(peer)
     }
 
-    /// Returns the same, but ignores a hash ring on `peer`, which must not change the phase.
+    /// Returns whether the phase and the answers permit `peer`, even if it has a hash ring.
     fn phase_permits(&self, peer: &NodeName) -> bool {
         match self.phase {
             Phase::Visible => self.config.is_exempt || self.has_permission(peer),
@@ -425,6 +427,7 @@ impl State {
             is_form_reported: false,
             avoided: HashMap::new(),
             renames_for: None,
+            is_hidden_node_in_ring: false,
             actions: VecDeque::new(),
         }
     }
@@ -509,6 +512,11 @@ impl State {
         // Do not add the peer to `permitted` here: `connected` does that once the connection is up.
         // The peer may have stopped meanwhile, and after a restart it may be able to answer.
         if self.accepts(now, peer) && (!is_late || self.permits(peer)) {
+            return true;
+        }
+        // Accept a returning peer that cannot be asked, as behind a firewall. It may never dial
+        // again, so it is protected and checked only after it has connected.
+        if self.has_lapsed(peer) && !is_late && !self.is_leaving {
             return true;
         }
         self.call_back(peer);
@@ -597,6 +605,12 @@ impl State {
             // about other nodes that it lists.
             PeerAnswer::Hide(_) => return Next::Finish,
             _ if self.phase_permits(peer) => return Next::Finish,
+            // Let a returning peer without ExESDB connect although it does not answer. It is asked
+            // only about libraries, and that check goes on over the connection.
+            PeerAnswer::Wait(_) if self.has_lapsed(peer) && !self.restricts(peer) => {
+                self.permit(now, vec![peer.clone()]);
+                return Next::Finish;
+            }
             // Stop asking, because this peer will never run the question. If it may be permitted
             // without an answer, it is enough to wait until the guard time after our previous run
             // is over.
@@ -660,7 +674,11 @@ impl State {
             self.permitted.clear();
         }
         (self.phase, self.since) = (phase, now);
-        self.stop_hidden_node_at = self.is_decided().then(|| now + LATE_DIALS);
+        let stay = match self.is_hidden_node_in_ring {
+            true => Duration::ZERO,
+            false => LATE_DIALS,
+        };
+        self.stop_hidden_node_at = self.is_decided().then(|| now + stay);
     }
 }
 

@@ -92,7 +92,9 @@ impl Witness {
         // Only a restart within `ARRIVAL` of the last answer may go unnoticed.
         let is_recent = |protected_at| now <= protected_at + ARRIVAL;
         let is_protected = self.peers[at].protected_at.is_some_and(is_recent);
-        let needs_protection = world.history.protects && self.peers[at].is_exesdb;
+        // A returning peer that cannot be asked is protected only after its own dial.
+        let is_unaskable = !can_be_asked && by == Direction::Inbound;
+        let needs_protection = world.history.protects && self.peers[at].is_exesdb && !is_unaskable;
         let rule = "it is visible to ExESDB before it has protected that node";
         self.check(is_protected || !needs_protection, rule);
     }

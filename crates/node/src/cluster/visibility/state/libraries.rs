@@ -26,6 +26,8 @@ pub(super) struct Avoided {
     /// When an answer last had the ring.
     confirmed: Instant,
     next_question: Instant,
+    /// Whether the node has dialled us since the last question, and so is still there.
+    has_dialled: bool,
 }
 
 impl State {
@@ -79,6 +81,7 @@ impl State {
         node: &NodeName,
         signs: &Signs,
     ) {
+        self.is_hidden_node_in_ring |= signs.has_ring_for_visitors;
         match signs.ring {
             Some(ring) => self.avoid(now, node, ring),
             None if signs.is_complete => self.stop_avoiding(node),
@@ -102,6 +105,7 @@ impl State {
             ring,
             confirmed: now,
             next_question: now + RING_QUESTIONS,
+            has_dialled: false,
         };
         self.avoided.insert(node.clone(), avoided);
         if self.config.renames_for_rings {
@@ -110,11 +114,20 @@ impl State {
         }
     }
 
-    /// Forgets the ring of `node`, which cannot be asked. Its permission lapses, so that it is asked
-    /// before any connection.
+    /// Returns whether `caller`, which dials us, is avoided. Remembers that it is still there.
+    pub(in crate::cluster::visibility) fn refuses_ring(&mut self, caller: &NodeName) -> bool {
+        let avoided = self.avoided.get_mut(caller);
+        avoided.map(|avoided| avoided.has_dialled = true).is_some()
+    }
+
+    /// Forgets the ring of `node`, which could not be asked, unless that node keeps dialling us.
+    /// Its permission lapses, so that it is asked before any connection.
     pub(in crate::cluster::visibility) fn forget_ring(&mut self, node: &NodeName) {
-        self.avoided.remove(node);
-        self.lost(node);
+        let avoided = self.avoided.get_mut(node);
+        if avoided.is_some_and(|avoided| !std::mem::take(&mut avoided.has_dialled)) {
+            self.avoided.remove(node);
+            self.lost(node);
+        }
     }
 
     fn stop_avoiding(&mut self, node: &NodeName) {
@@ -144,8 +157,8 @@ impl State {
             .min()
     }
 
-    /// Queues the questions that are due, but only one at a time. Its answer covers the nodes that
-    /// the asked one lists, so the others get a second to become needless.
+    /// Queues one of the questions that are due, and postpones the others by a second. The answer
+    /// also covers the nodes that the asked one lists, so they then need no question.
     pub(super) fn queue_ring_questions(&mut self, now: Instant) {
         let mut due = self
             .avoided

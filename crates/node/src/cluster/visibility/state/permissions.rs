@@ -28,6 +28,11 @@ impl State {
         permission.is_some_and(|permission| permission.covered.is_some())
     }
 
+    /// Returns whether the permission of `peer` has lapsed, while its cluster still admits us.
+    pub(in crate::cluster::visibility) fn has_lapsed(&self, peer: &NodeName) -> bool {
+        self.permitted.contains_key(peer) && !self.has_permission(peer)
+    }
+
     /// Permits visible connections to `nodes`, and enters the phase `Visible`. No other method does
     /// either.
     pub(super) fn permit(&mut self, now: Instant, nodes: Vec<NodeName>) {
@@ -57,9 +62,9 @@ impl State {
 
     fn lapse_if(&mut self, peer: &NodeName, has_lapsed: impl FnOnce(&mut Instant) -> bool) {
         let needs_protection = self.config.protects && self.restricts(peer);
-        // Do not ask for libraries again if the peer closes hidden connections or refuses the
-        // question. That would only delay its return.
-        let may_have_library = self.config.avoids_libraries && !self.hang_ups.contains_key(peer);
+        // Do not ask for libraries again if the peer closes hidden connections on purpose. That
+        // would only delay its return.
+        let may_have_library = self.config.avoids_libraries && !self.hangs_up(peer);
         if (needs_protection || may_have_library)
             && let Some(permission) = self.permitted.get_mut(peer)
         {

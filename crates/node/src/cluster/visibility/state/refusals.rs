@@ -52,9 +52,12 @@ impl State {
         if self.hang_ups.len() > MOST_REFUSALS {
             self.hang_ups.clear();
         }
-        let count = self.hang_ups.entry(peer.clone()).or_default();
-        *count += 1;
-        *count >= MOST_HANG_UPS
+        *self.hang_ups.entry(peer.clone()).or_default() += 1;
+        self.hangs_up(peer)
+    }
+
+    pub(super) fn hangs_up(&self, peer: &NodeName) -> bool {
+        (self.hang_ups.get(peer)).is_some_and(|count| *count >= MOST_HANG_UPS)
     }
 
     /// Queues a dial to `peer`, whose own dial we have refused after the extended wait for its

@@ -452,3 +452,49 @@ fn an_avoided_node_is_asked_once_a_minute_and_dialled_when_its_ring_is_gone() {
     let end = Action::EndRefusal(name("p"));
     assert_eq!(actions(&mut state, after(61)), [end]);
 }
+
+#[test]
+fn a_ring_that_cannot_be_asked_is_forgotten_only_once_it_stops_dialling() {
+    let (mut state, now) = restarted();
+    state.note_signs(now, &name("p"), &ring());
+    assert!(state.refuses_ring(&name("p")));
+    state.forget_ring(&name("p"));
+    assert!(state.avoids(&name("p")));
+    state.forget_ring(&name("p"));
+    assert!(!state.avoids(&name("p")));
+}
+
+#[test]
+fn the_hidden_node_stops_at_once_beside_a_ring_that_accepts_it() {
+    for has_ring_for_visitors in [false, true] {
+        let (mut state, now) = restarted();
+        let signs = Signs {
+            has_ring_for_visitors,
+            ..signs(&[])
+        };
+        state.note_signs(now, &name("p"), &signs);
+        state.answered(now, now, &name("p"), unrestricted("p"));
+        assert_eq!(
+            state.poll(now),
+            has_ring_for_visitors.then_some(Action::StopHiddenNode)
+        );
+    }
+}
+
+#[test]
+fn only_a_returning_peer_without_exesdb_may_connect_without_an_answer() {
+    for (peer, is_permitted) in [("p", true), ("store", false), ("new", false)] {
+        let (mut state, now) = restarted();
+        state.restrict(&[name("store")], |_| true);
+        state.answered(now, now, &name("p"), admitted());
+        state.lost(&name(peer));
+        assert!(!state.permits(&name(peer)));
+        state.answered(
+            now,
+            now,
+            &name(peer),
+            PeerAnswer::Wait("timeout".to_owned()),
+        );
+        assert_eq!(state.permits(&name(peer)), is_permitted, "{peer}");
+    }
+}
