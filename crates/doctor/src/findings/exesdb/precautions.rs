@@ -45,6 +45,8 @@ impl Warning {
                 "It deletes them when it stops or meets another node",
                 "Run the doctor on its host (docs/BACKUP.md)",
                 "If it is down, copy its data directory before you start it",
+                "A node loses appends while it boots, so start one only by section 6 of \
+                 docs/EXESDB.md",
             ],
             Warning::IfExEsdb => &[
                 "save the events of each node that has not answered if it runs ExESDB, because it \
