@@ -75,7 +75,6 @@ spec:
       annotations:
         prometheus.io/scrape: "true"
         prometheus.io/port: "4000"
-        # The cluster's alerts need a second job, for /metrics/cluster: see deploy/prometheus.
     spec:
       serviceAccountName: beamlink
       automountServiceAccountToken: true

@@ -78,7 +78,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} finds {{ $labels.code }}: run beamlink doctor"
       - alert: BeamlinkClusterUnknown
-        # Also fire if the scrape of /metrics/cluster fails while /metrics answers.
+        # The second half finds a scrape that fails although /metrics of the same node answers.
         expr: >-
           beamlink_cluster_examined == 0
           or (up == 0 and on (job, instance) last_over_time(beamlink_cluster_examined[1d])
@@ -86,4 +86,4 @@ groups:
         for: 3m
         labels: {severity: critical}
         annotations:
-          summary: "No member answers {{ $labels.instance }}, or /metrics/cluster fails"
+          summary: "No member answers {{ $labels.instance }}: the cluster is down, or unreachable"

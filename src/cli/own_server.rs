@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 use super::http_get::{Answer, HttpGetError, get_blocking};
 use super::settings::http_address;
 
-/// The ports to try, in order: that of `deploy/systemd/beamlink.service`, then the image's.
+/// The port of `deploy/systemd/beamlink.service`, which is tried first, and that of the image.
 const PORTS: [u16; 2] = [4364, 4000];
 
 /// The answer of a beamlink node.

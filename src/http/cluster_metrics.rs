@@ -66,7 +66,7 @@ impl Scrapes {
         let mut overview = observer.overview().await?;
         past.remove_gone(&mut overview, &answers.peers);
         let survey = Survey::from_inside(observer, &answers.peers, &overview);
-        // Ignore departed nodes in the durations, so that scaling down fires no alert.
+        // Leave the nodes that have left out of the durations, so that scaling down fires no alert.
         // Filtering the findings would not do that, because such nodes also cause findings about
         // the others: two hosts that are gone look like a partition.
         past.remove_left(&mut overview, &answers.peers);
