@@ -113,7 +113,7 @@ pub enum PeerEvent {
 }
 
 /// Decides whether a BEAM that dials us may be connected as a visible node.
-type Admits = dyn Fn(NodeName) -> Admission + Send + Sync;
+type Admits = dyn Fn(NodeName, u32) -> Admission + Send + Sync;
 type Admission = Pin<Box<dyn Future<Output = bool> + Send>>;
 
 /// Whether [`Runtime::stop`] was called.
@@ -455,9 +455,10 @@ impl Runtime {
     }
 
     /// Sets the function that decides whether a BEAM which dials us is connected as a visible node. Only the first call counts.
+    /// The function gets the name and the creation of the BEAM.
     pub(crate) fn admit_beams_if(
         &self,
-        admits: impl Fn(NodeName) -> Admission + Send + Sync + 'static,
+        admits: impl Fn(NodeName, u32) -> Admission + Send + Sync + 'static,
     ) {
         let _ = self.0.admits.set(Box::new(admits));
     }
@@ -467,10 +468,10 @@ impl Runtime {
     ///
     /// A BEAM is recognized by its offer of an atom cache. Some other nodes, such as Ergo's, offer
     /// one too, and therefore also need permission.
-    async fn admits(&self, peer: &NodeName, flags: Flags) -> bool {
+    async fn admits(&self, peer: &NodeName, creation: u32, flags: Flags) -> bool {
         let is_visible_beam = flags.contains(Flags::PUBLISHED | Flags::DIST_HDR_ATOM_CACHE);
         match self.0.admits.get() {
-            Some(admits) if is_visible_beam => admits(peer.clone()).await,
+            Some(admits) if is_visible_beam => admits(peer.clone(), creation).await,
             _ => true,
         }
     }

@@ -3,7 +3,7 @@
 %%   Applications  the applications of those libraries
 %%   Guest         the name of the guest
 %%   Alternative   another name that the guest could take
-%%   Visitor       a name such as that of the guest's temporary hidden node
+%%   Temporary     a name such as that of the guest's temporary hidden node
 %%
 %% Returns the map at the end. Besides flags it has only atoms, so no state leaves the node.
 
@@ -47,7 +47,7 @@ Answers = case lists:any(fun erlang:is_tuple/1, Versions) of
         end,
 
         Ring = fun(Application, Accepts) ->
-            Candidates = [{ring, Guest}, {alternative, Alternative}, {visitor, Visitor}],
+            Candidates = [{ring, Guest}, {alternative, Alternative}, {temporary, Temporary}],
             [{Kind, Application} || {Kind, Name} <- Candidates, Accepts(Name)]
         end,
 
@@ -117,6 +117,6 @@ Uptime = erlang:monotonic_time() - erlang:system_info(start_time),
 #{hides => proplists:get_all_values(hides, Answers),
   rings => proplists:get_all_values(ring, Answers),
   rings_of_alternative => proplists:get_all_values(alternative, Answers),
-  rings_of_visitor => proplists:get_all_values(visitor, Answers),
+  rings_of_temporary => proplists:get_all_values(temporary, Answers),
   is_complete => not lists:member(unanswered, Answers),
   is_booted => erlang:convert_time_unit(Uptime, native, second) >= 120}.

@@ -31,7 +31,7 @@ pub(in crate::cluster) struct Signs {
     /// A hash ring that gives keys to this node, hidden or not.
     pub(in crate::cluster) ring: Option<Ring>,
     /// Whether a hash ring accepts the names of temporary hidden nodes.
-    pub(in crate::cluster) has_ring_for_visitors: bool,
+    pub(in crate::cluster) has_ring_for_hidden_node: bool,
     /// Whether each process that was asked has answered.
     pub(in crate::cluster) is_complete: bool,
     /// Whether the node has run for two minutes, and so has started its applications.
@@ -52,7 +52,7 @@ struct Found {
     hides: Vec<Atom>,
     rings: Vec<Atom>,
     rings_of_alternative: Vec<Atom>,
-    rings_of_visitor: Vec<Atom>,
+    rings_of_temporary: Vec<Atom>,
     is_complete: bool,
     is_booted: bool,
 }
@@ -73,7 +73,7 @@ impl From<Found> for Signs {
         Signs {
             hides: libraries(found.hides).collect(),
             ring,
-            has_ring_for_visitors: !found.rings_of_visitor.is_empty(),
+            has_ring_for_hidden_node: !found.rings_of_temporary.is_empty(),
             is_complete: found.is_complete,
             is_booted: found.is_booted,
         }
@@ -123,7 +123,7 @@ fn script(own: &NodeName) -> Script {
         .bind("Guest", own.as_str().to_owned())
         .bind("Alternative", ring_safe_name(own))
         .bind(
-            "Visitor",
+            "Temporary",
             format!("remsh{}@{}", HIDDEN_NODE_NUMBERS.start, own.host()),
         )
 }

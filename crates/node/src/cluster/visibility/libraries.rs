@@ -99,6 +99,11 @@ impl Visibility {
         self.state.borrow().avoids(peer)
     }
 
+    /// Notes that `caller`, a BEAM with this `creation`, dials us.
+    pub(crate) fn note_caller(&self, caller: &NodeName, creation: u32) {
+        self.update(|state, _| state.note_caller(caller, creation));
+    }
+
     /// Asks the avoided `peer`, which is at `address`, for its signs again. Forgets it if it seems
     /// to be gone for good.
     pub(in crate::cluster) async fn ask_about_ring(

@@ -269,7 +269,7 @@ impl Visibility {
     /// this node has just started, it first waits briefly for an answer from any peer. If no answer
     /// covers `peer`, the hidden node tries to ask `peer` itself, at `address`.
     pub(crate) async fn accepts(self: &Arc<Self>, peer: &NodeName, address: PeerAddress) -> bool {
-        if self.update(|state, _| state.refuses_ring(peer)) {
+        if self.avoids(peer) {
             return false;
         }
         let deadline = Instant::now() + LATE_ANSWER;

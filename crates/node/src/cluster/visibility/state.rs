@@ -230,7 +230,8 @@ pub(super) struct State {
     avoided: HashMap<NodeName, Avoided>,
     /// The node and the library whose ring makes `join` restart this node under another name.
     renames_for: Option<(NodeName, Library)>,
-    /// Whether a hash ring gives keys to the hidden node, which must then stop as early as it can.
+    /// Whether a hash ring gives keys to the hidden node, which then stops without a delay
+    /// once this node is visible or hidden.
     is_hidden_node_in_ring: bool,
     actions: VecDeque<Action>,
 }
@@ -605,9 +606,9 @@ impl State {
             // about other nodes that it lists.
             PeerAnswer::Hide(_) => return Next::Finish,
             _ if self.phase_permits(peer) => return Next::Finish,
-            // Let a returning peer without ExESDB connect although it does not answer. It is asked
+            // Never make a returning peer without ExESDB wait, as after a timeout. It was asked
             // only about libraries, and that check goes on over the connection.
-            PeerAnswer::Wait(_) if self.has_lapsed(peer) && !self.restricts(peer) => {
+            PeerAnswer::Wait(_) if self.has_lapsed_for_libraries(peer) => {
                 self.permit(now, vec![peer.clone()]);
                 return Next::Finish;
             }

@@ -169,7 +169,8 @@ impl NodeBuilder {
         has_joined: watch::Receiver<bool>,
     ) {
         let configured = self.peers.clone();
-        runtime.admit_beams_if(move |peer| {
+        runtime.admit_beams_if(move |peer, creation| {
+            visibility.note_caller(&peer, creation);
             let port = configured.iter().find(|(node, _)| *node == peer);
             let port = port.and_then(|(_, port)| port.map(PeerAddress::Port));
             let address = port.unwrap_or(address);

@@ -261,8 +261,8 @@ async fn accept<'a>(
                 // This is the last chance to refuse the peer: it has proven the cookie, and lists
                 // this node as soon as it gets `ack`. Refuse it if it is not admitted, or if this
                 // node has become hidden or visible since it offered its flags.
-                if !runtime.admits(&connected.peer, peer_flags).await || offered != runtime.flags()
-                {
+                let is_admitted = runtime.admits(&connected.peer, connected.creation, peer_flags);
+                if !is_admitted.await || offered != runtime.flags() {
                     return Err(HandshakeError::NotAllowed);
                 }
                 let has_precedence = attempt.as_ref().is_some_and(Attempt::is_authenticated);

@@ -28,6 +28,8 @@ pub(super) struct Avoided {
     next_question: Instant,
     /// Whether the node has dialled us since the last question, and so is still there.
     has_dialled: bool,
+    /// The creation of the node at its last dial.
+    creation: Option<u32>,
 }
 
 impl State {
@@ -81,7 +83,7 @@ impl State {
         node: &NodeName,
         signs: &Signs,
     ) {
-        self.is_hidden_node_in_ring |= signs.has_ring_for_visitors;
+        self.is_hidden_node_in_ring |= signs.has_ring_for_hidden_node;
         match signs.ring {
             Some(ring) => self.avoid(now, node, ring),
             None if signs.is_complete => self.stop_avoiding(node),
@@ -106,6 +108,7 @@ impl State {
             confirmed: now,
             next_question: now + RING_QUESTIONS,
             has_dialled: false,
+            creation: None,
         };
         self.avoided.insert(node.clone(), avoided);
         if self.config.renames_for_rings {
@@ -114,10 +117,16 @@ impl State {
         }
     }
 
-    /// Returns whether `caller`, which dials us, is avoided. Remembers that it is still there.
-    pub(in crate::cluster::visibility) fn refuses_ring(&mut self, caller: &NodeName) -> bool {
-        let avoided = self.avoided.get_mut(caller);
-        avoided.map(|avoided| avoided.has_dialled = true).is_some()
+    /// Notes that `caller`, a BEAM with this `creation`, dials us. Forgets its ring if it has
+    /// restarted since its last dial, because a node behind a firewall cannot be asked.
+    pub(in crate::cluster::visibility) fn note_caller(&mut self, caller: &NodeName, creation: u32) {
+        if let Some(avoided) = self.avoided.get_mut(caller) {
+            let earlier = avoided.creation.replace(creation);
+            avoided.has_dialled = earlier.is_none_or(|earlier| earlier == creation);
+            if !avoided.has_dialled {
+                self.forget_ring(caller);
+            }
+        }
     }
 
     /// Forgets the ring of `node`, which could not be asked, unless that node keeps dialling us.

@@ -20,6 +20,8 @@ pub(super) struct Permission {
     /// When an answer last covered the node. `None` once the permission has lapsed. The node then
     /// stays in its admission, which says whether its cluster still lists this node.
     covered: Option<Instant>,
+    /// Whether that answer showed that the node has no ExESDB.
+    is_plain: bool,
 }
 
 impl State {
@@ -28,9 +30,16 @@ impl State {
         permission.is_some_and(|permission| permission.covered.is_some())
     }
 
-    /// Returns whether the permission of `peer` has lapsed, while its cluster still admits us.
+    /// Returns whether the permission of `peer` has lapsed. A permission that was dropped, as
+    /// when no ExESDB node lists us any more, does not count.
     pub(in crate::cluster::visibility) fn has_lapsed(&self, peer: &NodeName) -> bool {
         self.permitted.contains_key(peer) && !self.has_permission(peer)
+    }
+
+    /// Returns whether the permission of `peer` has lapsed only because it may have a new library.
+    pub(super) fn has_lapsed_for_libraries(&self, peer: &NodeName) -> bool {
+        let was_plain = self.permitted.get(peer).is_some_and(|old| old.is_plain);
+        was_plain && self.has_lapsed(peer) && !self.restricts(peer)
     }
 
     /// Permits visible connections to `nodes`, and enters the phase `Visible`. No other method does
@@ -43,7 +52,12 @@ impl State {
         for node in nodes {
             let admitted = self.permitted.get(&node).map_or(now, |old| old.admitted);
             let covered = Some(now);
-            let permission = Permission { admitted, covered };
+            let is_plain = !self.restricts(&node) && !self.suspected.contains(&node);
+            let permission = Permission {
+                admitted,
+                covered,
+                is_plain,
+            };
             self.permitted.insert(node, permission);
         }
     }

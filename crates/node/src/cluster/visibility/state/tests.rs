@@ -454,29 +454,35 @@ fn an_avoided_node_is_asked_once_a_minute_and_dialled_when_its_ring_is_gone() {
 }
 
 #[test]
-fn a_ring_that_cannot_be_asked_is_forgotten_only_once_it_stops_dialling() {
+fn a_ring_that_cannot_be_asked_is_forgotten_once_it_stops_dialling_or_restarts() {
     let (mut state, now) = restarted();
     state.note_signs(now, &name("p"), &ring());
-    assert!(state.refuses_ring(&name("p")));
+    state.note_caller(&name("p"), 1);
     state.forget_ring(&name("p"));
     assert!(state.avoids(&name("p")));
     state.forget_ring(&name("p"));
     assert!(!state.avoids(&name("p")));
+
+    state.note_signs(now, &name("p"), &ring());
+    for (creation, is_avoided) in [(1, true), (1, true), (2, false)] {
+        state.note_caller(&name("p"), creation);
+        assert_eq!(state.avoids(&name("p")), is_avoided);
+    }
 }
 
 #[test]
 fn the_hidden_node_stops_at_once_beside_a_ring_that_accepts_it() {
-    for has_ring_for_visitors in [false, true] {
+    for has_ring_for_hidden_node in [false, true] {
         let (mut state, now) = restarted();
         let signs = Signs {
-            has_ring_for_visitors,
+            has_ring_for_hidden_node,
             ..signs(&[])
         };
         state.note_signs(now, &name("p"), &signs);
         state.answered(now, now, &name("p"), unrestricted("p"));
         assert_eq!(
             state.poll(now),
-            has_ring_for_visitors.then_some(Action::StopHiddenNode)
+            has_ring_for_hidden_node.then_some(Action::StopHiddenNode)
         );
     }
 }
