@@ -177,7 +177,10 @@ impl Visits {
             survey.settings = Some(visits.scope.gossip.clone());
         }
         let answered = visits.done.values_mut().filter_map(|visit| {
-            Some((Peer::visited(visit.visitor.as_ref()?), &mut visit.services))
+            Some((
+                Peer::visited(visit.visitor.as_ref()?),
+                &mut visit.services.logs,
+            ))
         });
         logs::decide(answered.collect()).await;
         let answered = visits.done.values_mut().filter_map(|visit| {

@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use super::commands::{self, Count};
+use super::restarts::Lone;
 use super::stores::{has_exports, has_unknown_replicas, nonempty_replicas};
 use super::version::{self, CANNOT_EXPORT};
 use super::{cluster_monitor, members, restarts};
@@ -21,9 +22,6 @@ use crate::findings::majority::answered;
 use crate::remedy::{Effect, Steps, passive};
 use crate::severity::Severity;
 use crate::survey::{Examined, Facts, Services};
-
-/// A node with a lone replica, and the id of its store if that is known.
-pub(super) type Lone<'a> = (&'a NodeName, Option<&'a str>);
 
 /// The warning that precedes the remedies of a failing report. It is omitted if no remedy starts or
 /// connects a node.

@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 
 use super::commands::{Backup, RESTART_DIRECTORY};
 use super::foreign::{is_foreign, is_of_foreign_store};
-use super::precautions::Lone;
 use super::stores::{has_exports, has_unknown_replicas, judgements, nonempty_replicas};
 use super::version::{self, CANNOT_EXPORT};
 use super::{cluster_monitor, members};
@@ -20,6 +19,9 @@ use crate::code::Code;
 use crate::finding::Finding;
 use crate::remedy::{Restart, Role, Steps, passive};
 use crate::survey::{Examined, Services};
+
+/// A node with a lone replica, and the id of its store if that is known.
+pub(super) type Lone<'a> = (&'a NodeName, Option<&'a str>);
 
 /// Adds the advice on restarts to each remedy in `found` that needs one. The replicas `lone` get
 /// steps of their own from `precautions.rs`.
@@ -202,7 +204,7 @@ fn procedure(
         "{begin} one node at a time, with `{FIX}`. After each, wait until "
     ))
     .command(wait)
-    // Without `--replicas`, the command does not miss a store that a node has yet to start.
+    // Without `--replicas`, the command does not notice that a node has yet to start a store.
     .text(match sources.len() {
         1 => " succeeds",
         _ => " succeeds, and the doctor shows the node's store again",

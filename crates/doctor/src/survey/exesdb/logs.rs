@@ -5,7 +5,6 @@ use futures_util::future::join_all;
 use crate::cluster::exesdb::store::logs::{Log, LogWatch};
 use crate::survey::facts::Facts;
 use crate::survey::peer::{Known, Peer, Unknown};
-use crate::survey::services::Services;
 
 async fn logs(peer: Peer<'_>) -> Known<Vec<Log>> {
     Box::pin(peer.run(Log::script())).await.or(Err(Unknown))
@@ -24,10 +23,10 @@ pub(in crate::survey) async fn ask(
 }
 
 /// Asks the `nodes` again until each log has moved or counts as stalled. That takes up to 5 s.
-pub(in crate::survey) async fn decide(nodes: Vec<(Peer<'_>, &mut Services)>) {
-    let decisions = nodes.into_iter().map(|(peer, services)| async move {
-        if let Ok(watch) = services.logs.clone() {
-            services.logs = watch.decide(|| logs(peer)).await;
+pub(in crate::survey) async fn decide(nodes: Vec<(Peer<'_>, &mut Known<LogWatch>)>) {
+    let decisions = nodes.into_iter().map(|(peer, known)| async move {
+        if let Ok(watch) = known.clone() {
+            *known = watch.decide(|| logs(peer)).await;
         }
     });
     join_all(decisions).await;
