@@ -77,7 +77,9 @@ impl Examine {
         let nodes = match (nodes, &via) {
             ([], Some(_)) => vec![".".to_owned()],
             // Begin with any given peers, because the nodes of this host may be of another cluster.
-            ([], None) => from.peers()?.iter().map(Peer::to_string).collect(),
+            ([], None) if sections.iter().any(asks) => {
+                from.peers()?.iter().map(Peer::to_string).collect()
+            }
             _ => nodes.to_vec(),
         };
         // Go through the nodes in reverse. Missing settings are copied from the node of the last

@@ -460,8 +460,8 @@ pub const PEER_PORT: Setting = Setting {
     default: None,
     expects: A_PORT,
     heading: REACH,
-    help: "Port on which all nodes of a cluster without EPMD listen [default: -erl_epmd_port of \
-           the BEAM on this host, else ask EPMD]",
+    help: "Port on which all nodes of a cluster without EPMD listen [default: ask EPMD; one-shot \
+           commands first take the -erl_epmd_port of the BEAM on this host]",
 };
 
 pub const DIST_ADDR: Setting = Setting {
