@@ -11,8 +11,8 @@ use crate::cluster::Event;
 pub(in crate::cluster) fn defect_warning(way: &str) -> String {
     format!(
         "set {FIX} in the environment of every ExESDB node and gateway: without it, only one guest \
-         can be visible, and four nodes that join or leave within 6 s erase the replica of each \
-         node that no guest has protected since its start. Restart a node only by section 6 of \
+         can be visible, and four nodes that join or leave within 6 s can erase the store, unless \
+         a guest has protected each node since its start. Restart a node only by section 6 of \
          docs/EXESDB.md. To fix the running nodes until they restart, {way}"
     )
 }
