@@ -123,8 +123,15 @@ fn no_match(answers: &KubernetesAnswers) -> Finding {
 
 fn no_pods(service: &str) -> Finding {
     let seen = "the service that the selector matches has no pods";
-    Finding::new(Code::KubernetesNoMatch, Subject::Host(service.to_owned()), seen)
-        .advise(connects("start the application, or correct the selector in the service: it must match the labels of the pods"))
+    Finding::new(
+        Code::KubernetesNoMatch,
+        Subject::Host(service.to_owned()),
+        seen,
+    )
+    .advise(connects(
+        "start the application, or correct the selector in the service: it must match the \
+             labels of the pods",
+    ))
 }
 
 /// The endpoints of each service, which has several slices if there are many pods.

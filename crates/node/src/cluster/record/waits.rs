@@ -71,7 +71,7 @@ impl Record {
         is_refusing.then(|| (kind, self.not_before.saturating_sub(now)))
     }
 
-    /// Ends the long wait that a refusal has caused, as after our cookie or certificate has changed.
+    /// Ends the long wait that a refusal has caused, because its reason is gone.
     pub(in crate::cluster) fn forget_refusal(&mut self, config: &MembershipConfig) {
         if self.quiet && self.contact == Contact::Tried {
             self.pace_anew(false, config);

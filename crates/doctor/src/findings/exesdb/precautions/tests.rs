@@ -65,7 +65,8 @@ const DELETES: &str = "An ExESDB node deletes its replica when it stops";
 fn only_these_remedies_need_no_restart_of_exesdb() {
     let is_bare = |code: &&Code| !remedy(**code, &["ex_esdb"]).contains(DELETES);
     let bare = Vec::from_iter(Code::ALL.iter().filter(is_bare).map(|code| code.name()));
-    let expected = "cookie-file-mode host-unresolved host-silent via-failed epmd-silent node-unknown \
+    let expected = "cookie-file-mode host-unresolved host-silent via-failed epmd-silent \
+        node-unknown \
         node-frozen certificate-not-yet-valid certificate-expired certificate-other-host \
         certificate-without-san certificate-usage not-allowed not-erlang handshake-failed \
         rpc-failed node-unexamined dns-unanswered guest-behind-dns-name own-echo-lost \
@@ -242,8 +243,8 @@ fn each_remedy_begins_with_saving_a_lone_replica() {
 
 const PARAGRAPH: &str = "first save the events of each ExESDB node that runs alone, also one that \
     this report does not show. It deletes them when it stops or meets another node. Run the doctor \
-    on its host (docs/BACKUP.md). If it is down, copy its data directory before you start it. A node \
-    loses appends while it boots, so start one only by section 6 of docs/EXESDB.md. ";
+    on its host (docs/BACKUP.md). If it is down, copy its data directory before you start it. \
+    A node loses appends while it boots, so start one only by section 6 of docs/EXESDB.md. ";
 
 /// Beside a new and empty node, the doctor once advised what erased the one that it could not see.
 #[test]
