@@ -517,7 +517,8 @@ impl State {
         }
         // Accept a returning peer that cannot be asked, as behind a firewall. It may never dial
         // again, so it is protected and checked only after it has connected.
-        if self.has_lapsed(peer) && !is_late && !self.is_leaving {
+        let may_answer = self.asking.contains(peer) && !self.hangs_up(peer);
+        if self.has_lapsed(peer) && !may_answer && !self.is_leaving {
             return true;
         }
         self.call_back(peer);
