@@ -109,6 +109,11 @@ impl Signs {
         answers.filter_map(signs).collect()
     }
 
+    /// Returns whether a library of the node would give work to this node.
+    pub(in crate::cluster) fn has_any(&self) -> bool {
+        self.ring.is_some() || !self.hides.is_empty()
+    }
+
     /// Returns whether the node's visible connection must stay open. Pow and Mnesiac can delete
     /// their tables if a node leaves soon after its `nodeup`.
     pub(in crate::cluster) fn forbids_closing(&self) -> bool {

@@ -259,7 +259,12 @@ impl Visibility {
         let Ok((member, _)) = select_ok(lists_peer).await else {
             return Ok(());
         };
-        let _asking = Asking::about(self, peer);
+        let _asking = Asking::new(
+            self,
+            peer,
+            State::begin_asking_about,
+            State::end_asking_about,
+        );
         self.ask(node, member, PeerAddress::Unknown).await
     }
 
@@ -394,23 +399,20 @@ impl Visibility {
 struct Asking<'a> {
     visibility: &'a Visibility,
     peer: &'a NodeName,
-    end: fn(&mut State, &NodeName),
+    end: Change,
 }
 
+/// A method of the state that begins or ends a question.
+type Change = fn(&mut State, &NodeName);
+
 impl<'a> Asking<'a> {
-    fn begin(visibility: &'a Visibility, peer: &'a NodeName) -> Asking<'a> {
-        visibility.update(|state, _| state.begin_asking(peer));
-        let end = State::end_asking;
-        Asking {
-            visibility,
-            peer,
-            end,
-        }
+    fn begin(visibility: &'a Visibility, peer: &'a NodeName) -> Self {
+        Asking::new(visibility, peer, State::begin_asking, State::end_asking)
     }
 
-    fn about(visibility: &'a Visibility, peer: &'a NodeName) -> Asking<'a> {
-        visibility.update(|state, _| state.begin_asking_about(peer));
-        let end = State::end_asking_about;
+    /// Calls `begin` now, and `end` when the guard is dropped.
+    fn new(visibility: &'a Visibility, peer: &'a NodeName, begin: Change, end: Change) -> Self {
+        visibility.update(|state, _| begin(state, peer));
         Asking {
             visibility,
             peer,

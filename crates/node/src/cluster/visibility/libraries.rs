@@ -57,7 +57,7 @@ impl Visibility {
             match Box::pin(Signs::of(node, peer, node.name())).await {
                 Ok(signs) => {
                     // Leave the state alone if there is no sign, because each change wakes tasks.
-                    if signs.ring.is_some() || !signs.hides.is_empty() {
+                    if signs.has_any() {
                         self.decide(node, |state, now| state.note_signs(now, peer, &signs));
                     }
                     if signs.is_booted && signs.is_complete && connected.elapsed() >= AGAIN {

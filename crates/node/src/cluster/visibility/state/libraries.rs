@@ -94,7 +94,7 @@ impl State {
             let node = node.clone();
             self.enter(now, Phase::Hidden(Event::HiddenByLibrary { node, library }));
         }
-        if (signs.ring.is_some() || !signs.hides.is_empty()) && !signs.forbids_closing() {
+        if signs.has_any() && !signs.forbids_closing() {
             self.actions.push_back(Action::Close(node.clone()));
         }
     }
