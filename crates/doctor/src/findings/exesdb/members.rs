@@ -38,13 +38,14 @@ pub(super) fn of_stores<'a>(
     stores
 }
 
-/// Returns the command that waits until each store runs on all of its members. It names `nodes` and
-/// the number of members, or all members if no single number is known to fit all stores.
+/// Returns the command that waits until each store runs on all of its members, and what it counts.
+/// It names `nodes` and the number of members, or all members if no single number is known to fit
+/// all stores.
 pub(super) fn wait<'a>(
     nodes: impl IntoIterator<Item = &'a NodeName>,
     all: &[Examined],
     services: &BTreeMap<NodeName, Services>,
-) -> String {
+) -> (String, Count) {
     let stores = of_stores(all, services);
     let sizes = BTreeSet::from_iter(stores.values().map(|store| store.all.len()));
     let members = BTreeSet::from_iter(stores.values().flat_map(|store| &store.all).copied());
@@ -54,12 +55,13 @@ pub(super) fn wait<'a>(
         node.is_starting() && node.has_exesdb(services) && !members.contains(&node.node)
     };
     let booting = Vec::from_iter(all.iter().filter(may_join).map(|node| &node.node));
-    match sizes.first() {
+    let (nodes, count) = match sizes.first() {
         Some(size) if sizes.len() == 1 && booting.is_empty() => {
-            commands::wait(nodes, Count::Replicas(*size))
+            (Vec::from_iter(nodes), Count::Replicas(*size))
         }
         // Name the nodes instead of counting them. `--replicas` demands one number of all stores,
         // and `--expect` would also count the writers, which the user stops.
-        _ => commands::wait(members.into_iter().chain(booting), Count::Any),
-    }
+        _ => (members.into_iter().chain(booting).collect(), Count::Any),
+    };
+    (commands::wait(nodes, count), count)
 }

@@ -48,7 +48,8 @@ impl Warning {
             ],
             Warning::IfExEsdb => &[
                 "save the events of each node that has not answered if it runs ExESDB, because it \
-                 can delete them when it stops or meets another node (docs/BACKUP.md)",
+                 can delete them when it stops or meets another node (docs/BACKUP.md), and start \
+                 such a node only by section 6 of docs/EXESDB.md",
             ],
         };
         Vec::from_iter(sentences.iter().copied().map(passive))

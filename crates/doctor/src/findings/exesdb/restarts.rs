@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use super::commands::{Backup, RESTART_DIRECTORY};
+use super::commands::{Backup, Count, RESTART_DIRECTORY};
 use super::foreign::{is_foreign, is_of_foreign_store};
 use super::stores::{has_exports, has_unknown_replicas, judgements, nonempty_replicas};
 use super::version::{self, CANNOT_EXPORT};
@@ -108,7 +108,8 @@ fn advice(
         return None;
     }
     let reason = passive("An ExESDB node deletes its replica when it stops, ");
-    let (advice, procedure) = match obstacle(found, all, services) {
+    let stores = exesdb_stores(all, services);
+    let (advice, procedure) = match obstacle(found, &stores, services) {
         Some(obstacle) => (obstacle, Vec::new()),
         None if sources.is_empty() => (
             passive("so restart one only as section 6 of docs/EXESDB.md says"),
@@ -116,7 +117,7 @@ fn advice(
         ),
         None => (
             passive("so restart one only by ") + passive("these steps").role(Role::Reference),
-            procedure(&sources, &unknown, all, services),
+            procedure(&sources, &unknown, &stores, all, services),
         ),
     };
     Some(Restart {
@@ -136,7 +137,7 @@ fn exesdb_stores(all: &[Examined], services: &BTreeMap<NodeName, Services>) -> V
 /// would fail or save only one side.
 fn obstacle(
     found: &[Finding],
-    all: &[Examined],
+    stores: &[Judgement],
     services: &BTreeMap<NodeName, Services>,
 ) -> Option<Steps> {
     if version::finding(services).is_some() {
@@ -144,7 +145,6 @@ fn obstacle(
     }
     // Look at the faults of the stores, not only at the findings. A report about a partition has no
     // separate finding `no-quorum`.
-    let stores = exesdb_stores(all, services);
     let faults = || stores.iter().flat_map(|store| &store.faults);
     let is_split = |fault| matches!(fault, &Split(_) | &Outside(_));
     let is_rescue = |finding: &Finding| {
@@ -164,6 +164,7 @@ fn obstacle(
 fn procedure(
     sources: &[Source<'_>],
     unknown: &[NodeName],
+    stores: &[Judgement],
     all: &[Examined],
     services: &BTreeMap<NodeName, Services>,
 ) -> Vec<Steps> {
@@ -195,19 +196,19 @@ fn procedure(
         main.is_some_and(|side| side.nodes.len() < store.members().len())
             || store.faults.iter().any(|fault| matches!(fault, Stalled(_)))
     };
-    let begin = match exesdb_stores(all, services).iter().any(lacks_member) {
+    let begin = match stores.iter().any(lacks_member) {
         true => "Stop no working member until all members work. Then restart",
         false => "Restart",
     };
-    let wait = members::wait(sources.iter().map(|source| source.node), all, services);
+    let (wait, count) = members::wait(sources.iter().map(|source| source.node), all, services);
     let restart = passive(format!(
         "{begin} one node at a time, with `{FIX}`. After each, wait until "
     ))
     .command(wait)
     // Without `--replicas`, the command does not notice that a node has yet to start a store.
-    .text(match sources.len() {
-        1 => " succeeds",
-        _ => " succeeds, and the doctor shows the node's store again",
+    .text(match count {
+        Count::Replicas(_) | Count::Unknown => " succeeds",
+        Count::Any => " succeeds, and the doctor shows the node's store again",
     })
     .text(". For a new cookie or gossip secret, see the table in section 6");
     let finish =

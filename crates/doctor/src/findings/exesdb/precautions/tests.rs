@@ -415,6 +415,7 @@ fn one_sentence_is_about_exesdb_if_no_named_node_has_answered() {
             is_needed,
             "{named:?}"
         );
+        assert_eq!(precaution.contains("section 6"), is_needed, "{named:?}");
         assert!(!precaution.contains(". "), "{precaution}");
     }
 }

@@ -88,6 +88,21 @@ fn a_node_that_has_only_the_dependency_is_no_replica() {
     );
 }
 
+/// Without `--replicas`, `validate` can succeed before the restarted node has started its store.
+#[test]
+fn a_wait_without_a_number_of_replicas_also_asks_for_the_doctor() {
+    for (uptime, is_counted) in [(1, false), (3600, true)] {
+        let mut survey = cluster("a:ab:a b:ab:a c:-");
+        set_store(&mut survey, 2, None);
+        survey.nodes[2].facts.as_mut().unwrap().uptime = Some(Duration::from_secs(uptime));
+        let sources = sources(&survey.nodes, &[], &survey.services);
+        let steps = procedure(&sources, &[], &[], &survey.nodes, &survey.services);
+        let restart = steps[3].to_string();
+        assert_eq!(restart.contains("--replicas"), is_counted, "{restart}");
+        assert_eq!(restart.contains("the doctor"), !is_counted, "{restart}");
+    }
+}
+
 /// The steps once saved only the first store, and the restart erased the other.
 #[test]
 fn each_store_is_exported_compared_and_imported() {
