@@ -70,8 +70,8 @@ async fn listen(settings: Listen, time: Option<Duration>) -> Result<(), Failure>
     let candidates = Candidates::new(settings.candidates);
     let candidates = settings.cookie.iter().fold(candidates, Candidates::cookie);
     let listening = Listening::begin_with(&settings.gossip, candidates, settings.reckon.as_ref());
-    for deaf in listening.deaf() {
-        console::warning(deaf);
+    for error in listening.errors() {
+        console::warning(error);
     }
     if !listening.left_out().0.is_empty() {
         console::warning(listening.left_out());

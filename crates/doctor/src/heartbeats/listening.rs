@@ -111,9 +111,4 @@ impl Listening {
     pub fn errors(&self) -> &[ListenError] {
         self.sockets.errors()
     }
-
-    /// An alias for [`errors`](Listening::errors).
-    pub fn deaf(&self) -> &[ListenError] {
-        self.errors()
-    }
 }

@@ -168,11 +168,6 @@ impl GossipSockets {
         &self.errors
     }
 
-    /// An alias for [`errors`](GossipSockets::errors).
-    pub fn deaf(&self) -> &[ListenError] {
-        &self.errors
-    }
-
     /// Takes the errors of the addresses that could not be listened on, to keep them longer than the sockets.
     pub fn take_errors(&mut self) -> Vec<ListenError> {
         std::mem::take(&mut self.errors)
