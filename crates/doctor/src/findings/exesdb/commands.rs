@@ -142,7 +142,6 @@ pub(super) fn wait_for_copy(store: &str, node: &NodeName) -> String {
 }
 
 /// What `beamlink validate` waits for.
-#[derive(Clone, Copy)]
 pub(super) enum Count {
     /// Each store has this number of members.
     Replicas(usize),

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::commands::{self, Count};
 use crate::NodeName;
+use crate::remedy::{Steps, passive};
 use crate::survey::{Examined, Services};
 
 /// The nodes of one store.
@@ -38,14 +39,14 @@ pub(super) fn of_stores<'a>(
     stores
 }
 
-/// Returns the command that waits until each store runs on all of its members, and what it counts.
-/// It names `nodes` and the number of members, or all members if no single number is known to fit
-/// all stores.
+/// Returns the condition, after "until", that each store runs on all of its members. Its command
+/// names `nodes` and the number of members, or all members if no single number is known to fit all
+/// stores.
 pub(super) fn wait<'a>(
     nodes: impl IntoIterator<Item = &'a NodeName>,
     all: &[Examined],
     services: &BTreeMap<NodeName, Services>,
-) -> (String, Count) {
+) -> Steps {
     let stores = of_stores(all, services);
     let sizes = BTreeSet::from_iter(stores.values().map(|store| store.all.len()));
     let members = BTreeSet::from_iter(stores.values().flat_map(|store| &store.all).copied());
@@ -55,13 +56,18 @@ pub(super) fn wait<'a>(
         node.is_starting() && node.has_exesdb(services) && !members.contains(&node.node)
     };
     let booting = Vec::from_iter(all.iter().filter(may_join).map(|node| &node.node));
-    let (nodes, count) = match sizes.first() {
-        Some(size) if sizes.len() == 1 && booting.is_empty() => {
-            (Vec::from_iter(nodes), Count::Replicas(*size))
-        }
+    match sizes.first() {
+        Some(size) if sizes.len() == 1 && booting.is_empty() => passive("")
+            .command(commands::wait(nodes, Count::Replicas(*size)))
+            .text(" succeeds"),
         // Name the nodes instead of counting them. `--replicas` demands one number of all stores,
-        // and `--expect` would also count the writers, which the user stops.
-        _ => (members.into_iter().chain(booting).collect(), Count::Any),
-    };
-    (commands::wait(nodes, count), count)
+        // and `--expect` would also count the writers, which the user stops. Also ask for the
+        // doctor, because this command does not notice that a node has yet to start its store.
+        _ => {
+            let command = commands::wait(members.into_iter().chain(booting), Count::Any);
+            passive("")
+                .command(command)
+                .text(" succeeds, and the doctor shows each store on all nodes that should run it")
+        }
+    }
 }

@@ -47,9 +47,9 @@ impl Warning {
                  docs/EXESDB.md",
             ],
             Warning::IfExEsdb => &[
-                "save the events of each node that has not answered if it runs ExESDB, because it \
-                 can delete them when it stops or meets another node (docs/BACKUP.md), and start \
-                 such a node only by section 6 of docs/EXESDB.md",
+                "save the events of each node that has not answered if it runs ExESDB \
+                 (docs/BACKUP.md), and start it only by section 6 of docs/EXESDB.md: it can lose \
+                 events when it stops, boots or meets another node",
             ],
         };
         Vec::from_iter(sentences.iter().copied().map(passive))

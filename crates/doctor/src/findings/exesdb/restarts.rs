@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use super::commands::{Backup, Count, RESTART_DIRECTORY};
+use super::commands::{Backup, RESTART_DIRECTORY};
 use super::foreign::{is_foreign, is_of_foreign_store};
 use super::stores::{has_exports, has_unknown_replicas, judgements, nonempty_replicas};
 use super::version::{self, CANNOT_EXPORT};
@@ -200,17 +200,10 @@ fn procedure(
         true => "Stop no working member until all members work. Then restart",
         false => "Restart",
     };
-    let (wait, count) = members::wait(sources.iter().map(|source| source.node), all, services);
+    let wait = members::wait(sources.iter().map(|source| source.node), all, services);
     let restart = passive(format!(
         "{begin} one node at a time, with `{FIX}`. After each, wait until "
-    ))
-    .command(wait)
-    // Without `--replicas`, the command does not notice that a node has yet to start a store.
-    .text(match count {
-        Count::Replicas(_) | Count::Unknown => " succeeds",
-        Count::Any => " succeeds, and the doctor shows the node's store again",
-    })
-    .text(". For a new cookie or gossip secret, see the table in section 6");
+    )) + wait.text(". For a new cookie or gossip secret, see the table in section 6");
     let finish =
         Steps::sentences(compare).text(". Then start the writes, and move the directory away");
     vec![

@@ -214,8 +214,7 @@ pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
     }
     let settled = Vec::from_iter(judgements.values().filter_map(settled_node));
     if !settled.is_empty() {
-        let (wait, _) = members::wait(settled, all, services);
-        let wait = passive("").command(wait).text(" succeeds");
+        let wait = members::wait(settled, all, services);
         for finding in &mut found {
             finding.revise(|remedy| remedy.steps.fill(Role::Wait, &wait));
         }
