@@ -22,8 +22,8 @@ pub(super) async fn connect(settings: &Events) -> Result<(Visitor, Visit), Failu
     if is_absent || !settings.visit.peers.is_empty() {
         let (search, base) = search.as_ref().map_err(Failure::usage)?;
         let check = async |visitor: &Visitor| knows_store(visitor, settings.store.as_ref()).await;
-        // The first search fails with `Usage` if this host's node is not of the peers' cluster.
-        // Keep that message, because the node may be the last member that runs.
+        // The attempt above has failed with `Usage` if this host's node is not of the peers'
+        // cluster. Keep that message, because the node may be the last member that runs.
         let refusal = (failure.exit == Exit::Usage).then(|| format!("; {}", failure.message));
         match search::first(search, base, failure, check).await {
             Ok(found) => return Ok(found),

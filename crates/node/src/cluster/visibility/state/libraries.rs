@@ -122,9 +122,10 @@ impl State {
     pub(in crate::cluster::visibility) fn note_caller(&mut self, caller: &NodeName, creation: u32) {
         if let Some(avoided) = self.avoided.get_mut(caller) {
             let earlier = avoided.creation.replace(creation);
-            avoided.has_dialled = earlier.is_none_or(|earlier| earlier == creation);
-            if !avoided.has_dialled {
-                self.forget_ring(caller);
+            avoided.has_dialled = true;
+            if earlier.is_some_and(|earlier| earlier != creation) {
+                self.avoided.remove(caller);
+                self.lost(caller);
             }
         }
     }

@@ -20,8 +20,8 @@ pub(super) struct Permission {
     /// When an answer last covered the node. `None` once the permission has lapsed. The node then
     /// stays in its admission, which says whether its cluster still lists this node.
     covered: Option<Instant>,
-    /// Whether that answer showed that the node has no ExESDB.
-    is_plain: bool,
+    /// Whether the node was known or suspected to restrict guests when it was permitted.
+    may_restrict: bool,
 }
 
 impl State {
@@ -36,10 +36,11 @@ impl State {
         self.permitted.contains_key(peer) && !self.has_permission(peer)
     }
 
-    /// Returns whether the permission of `peer` has lapsed only because it may have a new library.
+    /// Returns whether the permission of `peer` has lapsed, and nothing has shown that `peer`
+    /// restricts guests. It is then asked again only because it may run a new library.
     pub(super) fn has_lapsed_for_libraries(&self, peer: &NodeName) -> bool {
-        let was_plain = self.permitted.get(peer).is_some_and(|old| old.is_plain);
-        was_plain && self.has_lapsed(peer) && !self.restricts(peer)
+        let was_unrestricted = (self.permitted.get(peer)).is_some_and(|old| !old.may_restrict);
+        was_unrestricted && self.has_lapsed(peer) && !self.restricts(peer)
     }
 
     /// Permits visible connections to `nodes`, and enters the phase `Visible`. No other method does
@@ -52,11 +53,11 @@ impl State {
         for node in nodes {
             let admitted = self.permitted.get(&node).map_or(now, |old| old.admitted);
             let covered = Some(now);
-            let is_plain = !self.restricts(&node) && !self.suspected.contains(&node);
+            let may_restrict = self.restricts(&node) || self.suspected.contains(&node);
             let permission = Permission {
                 admitted,
                 covered,
-                is_plain,
+                may_restrict,
             };
             self.permitted.insert(node, permission);
         }

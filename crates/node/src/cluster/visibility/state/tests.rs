@@ -504,3 +504,28 @@ fn only_a_returning_peer_without_exesdb_may_connect_without_an_answer() {
         assert_eq!(state.permits(&name(peer)), is_permitted, "{peer}");
     }
 }
+
+#[test]
+fn a_returning_peer_is_permitted_after_a_timeout_unless_it_was_suspected() {
+    for is_suspected in [false, true] {
+        let ((mut state, now), peer) = (restarted(), name("p"));
+        state.suspect(&Vec::from_iter(is_suspected.then(|| peer.clone())), &[]);
+        state.permit(now, vec![peer.clone()]);
+        state.lost(&peer);
+        state.answered(now, now, &peer, PeerAnswer::Wait("no answer".to_owned()));
+        assert_eq!(state.permits(&peer), !is_suspected);
+    }
+}
+
+#[test]
+fn a_returning_store_must_answer_an_open_question_until_it_keeps_hanging_up() {
+    let ((mut state, now), peer) = (restarted(), name("store"));
+    state.restrict(&[name("store")], |_| true);
+    state.answered(now, now, &peer, admitted());
+    state.lost(&peer);
+    state.begin_asking(&peer);
+    for is_accepted in [false, false, true] {
+        state.hung_up(&peer);
+        assert_eq!(state.decide_on_caller(now, &peer, true), is_accepted);
+    }
+}
