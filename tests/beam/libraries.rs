@@ -192,6 +192,19 @@ fn another_name_and_a_program_stay_away_from_a_ring() {
 
 #[test]
 #[ignore = "system"]
+fn a_node_that_restarts_without_its_ring_can_connect_at_once() {
+    on_loopback(|host| {
+        let mut app = application(host, "app", &["libring([~r/^remsh/])"]);
+        let guest = join(host, "zz_maint_other@localhost", &[]);
+        guest.wait_event(LIMIT, |event| event["reason"] == "ring");
+        app.kill9();
+        let mut app = application(host, "app", &[]);
+        app.wait_until("Node.connect(:zz_maint_other@localhost)", "true", LIMIT);
+    });
+}
+
+#[test]
+#[ignore = "system"]
 fn a_guest_that_must_be_visible_or_starts_hidden_warns_once_of_each_library() {
     on_loopback(|host| {
         let libraries = [

@@ -5,7 +5,8 @@
 %%   Alternative   another name that the guest could take
 %%   Temporary     a name such as that of the guest's temporary hidden node
 %%
-%% Returns the map at the end. Besides flags it has only atoms, so no state leaves the node.
+%% Returns the map at the end. It has only atoms, flags and the creation, so no application state
+%% leaves the node.
 
 Versions = lists:zipwith(fun application:get_key/2, Applications,
                          lists:duplicate(length(Applications), vsn)),
@@ -118,5 +119,6 @@ Uptime = erlang:monotonic_time() - erlang:system_info(start_time),
   rings => proplists:get_all_values(ring, Answers),
   rings_of_alternative => proplists:get_all_values(alternative, Answers),
   rings_of_temporary => proplists:get_all_values(temporary, Answers),
+  creation => erlang:system_info(creation),
   is_complete => not lists:member(unanswered, Answers),
   is_booted => erlang:convert_time_unit(Uptime, native, second) >= 120}.

@@ -44,6 +44,8 @@ pub(in crate::cluster) struct Ring {
     pub(in crate::cluster) library: Library,
     /// Whether all rings of that node ignore the [`ring_safe_name`].
     pub(in crate::cluster) ignores_safe_name: bool,
+    /// The creation of that node, which changes when it restarts.
+    pub(in crate::cluster) creation: u32,
 }
 
 /// The value of the script.
@@ -53,6 +55,7 @@ struct Found {
     rings: Vec<Atom>,
     rings_of_alternative: Vec<Atom>,
     rings_of_temporary: Vec<Atom>,
+    creation: u32,
     is_complete: bool,
     is_booted: bool,
 }
@@ -69,6 +72,7 @@ impl From<Found> for Signs {
         let ring = libraries(found.rings).next().map(|library| Ring {
             library,
             ignores_safe_name: found.rings_of_alternative.is_empty(),
+            creation: found.creation,
         });
         Signs {
             hides: libraries(found.hides).collect(),

@@ -28,8 +28,6 @@ pub(super) struct Avoided {
     next_question: Instant,
     /// Whether the node has dialled us since the last question, and so is still there.
     has_dialled: bool,
-    /// The creation of the node at its last dial.
-    creation: Option<u32>,
 }
 
 impl State {
@@ -108,7 +106,6 @@ impl State {
             confirmed: now,
             next_question: now + RING_QUESTIONS,
             has_dialled: false,
-            creation: None,
         };
         self.avoided.insert(node.clone(), avoided);
         if self.config.renames_for_rings {
@@ -118,12 +115,11 @@ impl State {
     }
 
     /// Notes that `caller`, a BEAM with this `creation`, dials us. Forgets its ring if it has
-    /// restarted since its last dial, because a node behind a firewall cannot be asked.
+    /// restarted since that was seen, because a node behind a firewall cannot be asked.
     pub(in crate::cluster::visibility) fn note_caller(&mut self, caller: &NodeName, creation: u32) {
         if let Some(avoided) = self.avoided.get_mut(caller) {
-            let earlier = avoided.creation.replace(creation);
             avoided.has_dialled = true;
-            if earlier.is_some_and(|earlier| earlier != creation) {
+            if avoided.ring.creation != creation {
                 self.avoided.remove(caller);
                 self.lost(caller);
             }

@@ -34,6 +34,7 @@ fn ring() -> Signs {
     let ring = Some(Ring {
         library: Library::Libring,
         ignores_safe_name: true,
+        creation: 1,
     });
     Signs { ring, ..signs(&[]) }
 }
@@ -463,8 +464,8 @@ fn a_ring_that_cannot_be_asked_is_forgotten_once_it_stops_dialling_or_restarts()
     state.forget_ring(&name("p"));
     assert!(!state.avoids(&name("p")));
 
-    state.note_signs(now, &name("p"), &ring());
-    for (creation, is_avoided) in [(1, true), (1, true), (2, false)] {
+    for (creation, is_avoided) in [(1, true), (2, false)] {
+        state.note_signs(now, &name("p"), &ring());
         state.note_caller(&name("p"), creation);
         assert_eq!(state.avoids(&name("p")), is_avoided);
     }
