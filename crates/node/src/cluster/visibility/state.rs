@@ -517,8 +517,8 @@ impl State {
             return true;
         }
         // Accept a returning peer that cannot be asked, as behind a firewall. It may never dial
-        // again, so it is protected and checked only after it has connected. An open question
-        // still keeps it out after a single hang-up, which may only mean another restart.
+        // again, so it is protected and checked only after it has connected. Refuse it while our
+        // question is open, unless it keeps hanging up: one hang-up may only mean another restart.
         let may_answer = self.asking.contains(peer) && !self.hangs_up(peer);
         if self.has_lapsed(peer) && !may_answer && !self.is_leaving {
             return true;

@@ -20,7 +20,7 @@ pub(super) struct Permission {
     /// When an answer last covered the node. `None` once the permission has lapsed. The node then
     /// stays in its admission, which says whether its cluster still lists this node.
     covered: Option<Instant>,
-    /// Whether the node was known or suspected to restrict guests when it was permitted.
+    /// Whether the node was known or suspected to restrict guests each time that it was permitted.
     may_restrict: bool,
 }
 
@@ -51,9 +51,11 @@ impl State {
             self.permitted.clear();
         }
         for node in nodes {
-            let admitted = self.permitted.get(&node).map_or(now, |old| old.admitted);
+            let old = self.permitted.get(&node);
+            let admitted = old.map_or(now, |old| old.admitted);
             let covered = Some(now);
-            let may_restrict = self.restricts(&node) || self.suspected.contains(&node);
+            let may_restrict = (self.restricts(&node) || self.suspected.contains(&node))
+                && old.is_none_or(|old| old.may_restrict);
             let permission = Permission {
                 admitted,
                 covered,

@@ -519,6 +519,18 @@ fn a_returning_peer_is_permitted_after_a_timeout_unless_it_was_suspected() {
 }
 
 #[test]
+fn a_busy_code_server_does_not_count_against_a_peer_that_had_no_exesdb() {
+    let ((mut state, now), peer) = (restarted(), name("p"));
+    state.answered(now, now, &peer, unrestricted("p"));
+    for _ in 0..2 {
+        state.lost(&peer);
+        state.suspect(&[name("p")], &[]);
+        state.answered(now, now, &peer, PeerAnswer::Wait("no answer".to_owned()));
+        assert!(state.permits(&peer));
+    }
+}
+
+#[test]
 fn a_returning_store_must_answer_an_open_question_until_it_keeps_hanging_up() {
     let ((mut state, now), peer) = (restarted(), name("store"));
     state.restrict(&[name("store")], |_| true);
