@@ -227,7 +227,7 @@ impl LibrariesInUse {
     /// that, and a guest does not harm Horde's default strategy.
     pub async fn confirmed(mut self, runtime: &Runtime, peer: &NodeName) -> LibrariesInUse {
         if self.libraries.contains(&Library::Horde) {
-            let signs = Signs::of(runtime, peer, runtime.name()).await;
+            let signs = Signs::of(runtime, peer, runtime.name(), super::multicall::LIMIT).await;
             if !signs.is_ok_and(|signs| signs.hides.contains(&Library::Horde)) {
                 self.libraries.retain(|library| *library != Library::Horde);
             }

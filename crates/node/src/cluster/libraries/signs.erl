@@ -8,12 +8,10 @@
 %% Returns the map at the end. It has only atoms, flags and the creation, so no application state
 %% leaves the node.
 
-Versions = lists:zipwith(fun application:get_key/2, Applications,
-                         lists:duplicate(length(Applications), vsn)),
+#{is_loaded := IsLoaded, is_booted := IsBooted} = script:include("status.erl"),
 
-%% Evaluate no fun and no comprehension on a node without these applications. Both would make it
-%% load the linter, which delays the guest.
-Answers = case lists:any(fun erlang:is_tuple/1, Versions) of
+%% Skip the funs on a node without these applications, for the reason that status.erl gives.
+Answers = case lists:member(true, IsLoaded) of
     false ->
         [];
     true ->
@@ -96,7 +94,7 @@ Answers = case lists:any(fun erlang:is_tuple/1, Versions) of
             (Application) ->
                 [{hides, Application}]
         end,
-        Found = [Item || {Application, {ok, _}} <- lists:zip(Applications, Versions),
+        Found = [Item || {Application, true} <- lists:zip(Applications, IsLoaded),
                          Item <- Look(Application)],
 
         %% Ask all processes at once, and give them 300 ms together, because one may be busy. An
@@ -114,11 +112,10 @@ Answers = case lists:any(fun erlang:is_tuple/1, Versions) of
         lists:usort([Sign || {hides, _} = Sign <- Found] ++ lists:flatmap(Await, Asking))
 end,
 
-Uptime = erlang:monotonic_time() - erlang:system_info(start_time),
 #{hides => proplists:get_all_values(hides, Answers),
   rings => proplists:get_all_values(ring, Answers),
   rings_of_alternative => proplists:get_all_values(alternative, Answers),
   rings_of_temporary => proplists:get_all_values(temporary, Answers),
   creation => erlang:system_info(creation),
   is_complete => not lists:member(unanswered, Answers),
-  is_booted => erlang:convert_time_unit(Uptime, native, second) >= 120}.
+  is_booted => IsBooted}.

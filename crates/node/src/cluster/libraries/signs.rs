@@ -1,12 +1,14 @@
 //! Asks nodes for the *signs* that one of their libraries would give work to this node.
 
+use std::time::Duration;
+
 use beamlink_wire::{HIDDEN_NODE_NUMBERS, RING_SAFE_PREFIX};
 use serde::Deserialize;
 
 use super::Library;
 use crate::NodeName;
-use crate::cluster::multicall::{Answer, LIMIT, multicall};
-use crate::otp::erpc::{Rpc, RpcError, Script};
+use crate::cluster::multicall::{Answer, multicall};
+use crate::otp::erpc::{RpcError, Script};
 use crate::runtime::Runtime;
 use crate::term::{Atom, Term, from_term};
 
@@ -48,7 +50,14 @@ pub(in crate::cluster) struct Ring {
     pub(in crate::cluster) creation: u32,
 }
 
-/// The value of the script.
+/// The value of `status.erl`.
+#[derive(Deserialize)]
+struct Status {
+    is_loaded: Vec<bool>,
+    is_booted: bool,
+}
+
+/// The value of `signs.erl`.
 #[derive(Deserialize)]
 struct Found {
     hides: Vec<Atom>,
@@ -85,14 +94,24 @@ impl From<Found> for Signs {
 }
 
 impl Signs {
-    /// Asks the connected `peer` about the guest `own`.
+    /// Asks the connected `peer` about the guest `own`, and waits up to `limit` for each answer.
     pub(in crate::cluster) async fn of(
         runtime: &Runtime,
         peer: &NodeName,
         own: &NodeName,
+        limit: Duration,
     ) -> Result<Signs, RpcError> {
-        let request = script(own).request(peer).timeout(LIMIT);
-        Rpc::new(runtime, Ok(request)).value().await
+        // Send the small script first. The other one has 12 KB, and most nodes do not need it.
+        let status = with_applications(include_bytes!("status.etf"));
+        let status: Status = status.run(runtime, peer, limit).await?;
+        if status.is_loaded.contains(&true) {
+            return script(own).run(runtime, peer, limit).await;
+        }
+        Ok(Signs {
+            is_complete: true,
+            is_booted: status.is_booted,
+            ..Signs::default()
+        })
     }
 
     /// Lets `peer` ask `nodes` about the guest `own`. Leaves out the nodes that give no answer,
@@ -125,10 +144,13 @@ impl Signs {
     }
 }
 
-fn script(own: &NodeName) -> Script {
+fn with_applications(parsed: &'static [u8]) -> Script {
     let applications = WITH_SIGN.map(|library| Term::atom(library.application()));
-    Script::new(include_bytes!("signs.etf"))
-        .bind("Applications", Term::list(applications))
+    Script::new(parsed).bind("Applications", Term::list(applications))
+}
+
+fn script(own: &NodeName) -> Script {
+    with_applications(include_bytes!("signs.etf"))
         .bind("Guest", own.as_str().to_owned())
         .bind("Alternative", ring_safe_name(own))
         .bind(

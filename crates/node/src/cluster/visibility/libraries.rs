@@ -9,7 +9,6 @@ use super::{Visibility, pause};
 use crate::NodeName;
 use crate::cluster::Library;
 use crate::cluster::libraries::{AGAIN, Signs};
-use crate::otp::erpc::RpcError;
 use crate::runtime::{PeerAddress, Runtime};
 
 /// The time between two checks of a connected node.
@@ -50,26 +49,22 @@ impl Visibility {
     /// Checks `peer`, which has just connected, until it has run for two minutes. An application
     /// can load or start seconds after its node has begun to answer.
     pub(in crate::cluster) async fn watch_libraries(&self, node: &Runtime, peer: &NodeName) {
-        let (connected, mut interval) = (Instant::now(), INTERVAL);
+        let connected = Instant::now();
         while connected.elapsed() < BOOT {
             let asked = Instant::now();
-            // Box the future, because there is a waiting task for each peer.
-            match Box::pin(Signs::of(node, peer, node.name())).await {
-                Ok(signs) => {
-                    // Leave the state alone if there is no sign, because each change wakes tasks.
-                    if signs.has_any() {
-                        self.decide(node, |state, now| state.note_signs(now, peer, &signs));
-                    }
-                    if signs.is_booted && signs.is_complete && connected.elapsed() >= AGAIN {
-                        return;
-                    }
-                    interval = INTERVAL;
-                }
-                // Ask more rarely, because each unanswered question may leave a process there.
-                Err(RpcError::Timeout(_)) => interval *= 2,
-                Err(_) => return,
+            // Wait for a late answer instead of asking again, because each unanswered question may
+            // leave a process there. Box the future, because there is a task for each peer.
+            let Ok(signs) = Box::pin(Signs::of(node, peer, node.name(), BOOT)).await else {
+                return;
+            };
+            // Leave the state alone if there is no sign, because each change wakes tasks.
+            if signs.has_any() {
+                self.decide(node, |state, now| state.note_signs(now, peer, &signs));
             }
-            sleep_until(asked + interval).await;
+            if signs.is_booted && signs.is_complete && connected.elapsed() >= AGAIN {
+                return;
+            }
+            sleep_until(asked + INTERVAL).await;
         }
     }
 

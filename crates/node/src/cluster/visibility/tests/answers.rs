@@ -86,7 +86,8 @@ impl SpawnService for Arc<Answers> {
             }
             "expr" if bindings().contains("Alternative") => {
                 let signs = "#{hides => [], rings => [], rings_of_alternative => [], \
-                    rings_of_temporary => [], is_complete => true, is_booted => true}";
+                    rings_of_temporary => [], creation => 1, is_complete => true, \
+                    is_booted => true}";
                 Term::parse_erlang(signs).unwrap()
             }
             "expr" => {
