@@ -117,6 +117,8 @@ pub(crate) struct Driver {
     surveys: LibrariesOfPeers,
     /// How many more peers may be asked for their libraries now.
     questions: Arc<Semaphore>,
+    /// How many more peers may be asked for the nodes that they list now.
+    mesh_questions: Arc<Semaphore>,
     visibility: Arc<Visibility>,
     hidden_events: Option<UnboundedReceiver<PeerEvent>>,
     /// The peers whose connections were closed so that they become visible or hidden ones, and why.
@@ -172,6 +174,7 @@ impl Driver {
             strangers: Tally::new(),
             surveys: LibrariesOfPeers::default(),
             questions: Arc::new(Semaphore::new(libraries::AT_ONCE)),
+            mesh_questions: Arc::new(Semaphore::new(mesh::AT_ONCE)),
             visibility: settings.visibility,
             hidden_events: settings.hidden_events,
             reconnecting: HashMap::new(),
@@ -621,9 +624,11 @@ impl Driver {
     }
 
     fn ask_for_nodes(&mut self, peer: NodeName) {
-        let runtime = self.runtime.clone();
+        let (runtime, questions) = (self.runtime.clone(), self.mesh_questions.clone());
         task::spawn_in(&mut self.work, async move {
-            let nodes = mesh::nodes_of(&runtime, &peer).await;
+            let _question = questions.acquire_owned().await;
+            // Box the future, so that a task takes little memory while it waits for its turn.
+            let nodes = Box::pin(mesh::nodes_of(&runtime, &peer)).await;
             Outcome::Mesh(peer, nodes)
         });
     }

@@ -225,15 +225,16 @@ pub async fn call(caller: &impl Caller, request: Request) -> Result<Term, RpcErr
 }
 
 async fn execute(caller: &impl Caller, request: Request) -> Result<Term, RpcError> {
+    // Box the futures of the less common ways, which would otherwise enlarge that of every call.
     if let Some(relay) = request.relay.clone() {
-        return rex::relay(caller, &relay, request).await;
+        return Box::pin(rex::relay(caller, &relay, request)).await;
     }
     if rex::is_needed(caller, &request) {
         let leader = leader(caller, request.group_leader.clone());
-        return rex::call(caller, request, &leader).await;
+        return Box::pin(rex::call(caller, request, &leader)).await;
     }
     if request.is_attended {
-        return guarded::call(caller, request).await;
+        return Box::pin(guarded::call(caller, request)).await;
     }
     execute_plainly(caller, request).await
 }
