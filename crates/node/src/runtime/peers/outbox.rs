@@ -94,6 +94,8 @@ struct Queue {
     crowded: bool,
     /// A buffer for the next small frames.
     spare: Option<Vec<u8>>,
+    /// How many bytes were ever taken for writing.
+    taken: usize,
 }
 
 impl Queue {
@@ -104,6 +106,7 @@ impl Queue {
             return rest;
         }
         self.due = false;
+        self.taken = self.taken.saturating_add(self.bytes);
         self.bytes = 0;
         Batch::new(std::mem::take(&mut self.pieces))
     }
@@ -121,6 +124,8 @@ impl Queue {
             self.pieces = batch.pieces;
         }
         let kept = match self.bytes {
+            // Keep no buffer for a connection that has carried little. A node may have thousands.
+            0 if self.taken < KEPT => 0,
             0 => KEPT,
             _ => KEPT_MEANWHILE,
         };
@@ -391,6 +396,17 @@ mod tests {
         assert_eq!(batch.chunks_vectored(&mut slices), 3);
         assert_eq!(&*batch.copy_to_bytes(batch.remaining()), b"abcdheadbodyef");
         assert_eq!(outbox.len(), 0);
+    }
+
+    #[tokio::test]
+    async fn a_buffer_is_kept_only_after_much_was_written() {
+        let outbox = Outbox::new(Limits::default());
+        for is_kept in [false, true] {
+            outbox.push(&[7; 40_000], When::Soon).unwrap();
+            let written = written(outbox.take().await.unwrap());
+            assert!(outbox.wrote(written, 1).is_none());
+            assert_eq!(outbox.lock().spare.is_some(), is_kept);
+        }
     }
 
     #[tokio::test]
