@@ -110,6 +110,23 @@ fn libraries_that_a_guest_does_not_harm_leave_it_visible() {
     });
 }
 
+/// Each check once sent the whole script, which has 12 KB.
+#[test]
+#[ignore = "system"]
+fn the_checks_of_a_node_without_such_libraries_are_small() {
+    on_loopback(|host| {
+        let mut app = application(host, "app", &[]);
+        let _guest = join(host, GUEST, &[]);
+        lists(&mut app, GUEST, LIMIT);
+        let socket = ":erlang.system_info(:dist_ctrl)[hd(Node.list())]";
+        let received = format!("elem(:inet.getstat({socket}), 1)[:recv_oct]");
+        let bytes = app.value(&format!(
+            "first = {received}; Process.sleep(2500); {received} - first"
+        ));
+        assert!((1000..10_000).contains(&bytes.parse().unwrap()), "{bytes}");
+    });
+}
+
 #[test]
 fn a_late_sign_closes_only_the_connection_to_its_node_and_never_that_to_pow() {
     on_loopback(|host| {
@@ -194,7 +211,7 @@ fn another_name_and_a_program_stay_away_from_a_ring() {
 #[ignore = "system"]
 fn a_node_that_restarts_without_its_ring_can_connect_at_once() {
     on_loopback(|host| {
-        let mut app = application(host, "app", &["libring([~r/^remsh/])"]);
+        let app = application(host, "app", &["libring([~r/^remsh/])"]);
         let guest = join(host, "zz_maint_other@localhost", &[]);
         guest.wait_event(LIMIT, |event| event["reason"] == "ring");
         app.kill9();

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use beamlink_wire::{HIDDEN_NODE_NUMBERS, RING_SAFE_PREFIX};
+use bytes::Bytes;
 use serde::Deserialize;
 
 use super::Library;
@@ -102,7 +103,7 @@ impl Signs {
         limit: Duration,
     ) -> Result<Signs, RpcError> {
         // Send the small script first. The other one has 12 KB, and most nodes do not need it.
-        let status = with_applications(include_bytes!("status.etf"));
+        let status = Script::new(include_bytes!("status.etf")).bind("Applications", applications());
         let status: Status = status.run(runtime, peer, limit).await?;
         if status.is_loaded.contains(&true) {
             return script(own).run(runtime, peer, limit).await;
@@ -144,19 +145,25 @@ impl Signs {
     }
 }
 
-fn with_applications(parsed: &'static [u8]) -> Script {
-    let applications = WITH_SIGN.map(|library| Term::atom(library.application()));
-    Script::new(parsed).bind("Applications", Term::list(applications))
+fn applications() -> Term {
+    Term::list(WITH_SIGN.map(|library| Term::atom(library.application())))
 }
 
+/// Returns `signs.erl` for the guest `own`. The peer decodes it, because as a [`Term`] it would
+/// take about 170 KiB here.
 fn script(own: &NodeName) -> Script {
-    with_applications(include_bytes!("signs.etf"))
-        .bind("Guest", own.as_str().to_owned())
-        .bind("Alternative", ring_safe_name(own))
-        .bind(
-            "Temporary",
-            format!("remsh{}@{}", HIDDEN_NODE_NUMBERS.start, own.host()),
-        )
+    let temporary = format!("remsh{}@{}", HIDDEN_NODE_NUMBERS.start, own.host());
+    let bindings = [
+        ("Applications", applications()),
+        ("Guest", own.as_str().to_owned().into()),
+        ("Alternative", ring_safe_name(own).into()),
+        ("Temporary", temporary.into()),
+    ];
+    let bindings = bindings.map(|(name, value)| (Term::atom(name), value));
+    let code = Bytes::from_static(include_bytes!("signs.etf"));
+    Script::new(include_bytes!("decode.etf"))
+        .bind("Code", Term::Binary(code))
+        .bind("Bindings", Term::Map(bindings.into_iter().collect()))
 }
 
 impl Ring {
