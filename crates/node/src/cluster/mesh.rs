@@ -13,7 +13,7 @@ use crate::term::Atom;
 
 /// How often the peers are asked.
 pub(super) const INTERVAL: Duration = Duration::from_secs(3);
-/// How many peers are asked at the same time. A question takes 2 KiB until it is answered.
+/// How many peers are asked at the same time. This bounds the memory of the open questions.
 pub(super) const AT_ONCE: usize = 64;
 /// How long to wait for an answer.
 const LIMIT: Duration = Duration::from_secs(5);

@@ -39,9 +39,9 @@ pub(super) fn of_stores<'a>(
     stores
 }
 
-/// Returns the condition, after "until", that each store runs on all of its members. Its command
-/// names `nodes` and the number of members, or all members if no single number is known to fit all
-/// stores.
+/// Returns the rest of a sentence such as "wait until …". Its command waits until each store runs
+/// on all of its members. It names `nodes` and the number of members, or all members if no single
+/// number is known to fit all stores.
 pub(super) fn wait<'a>(
     nodes: impl IntoIterator<Item = &'a NodeName>,
     all: &[Examined],

@@ -227,7 +227,10 @@ fn saving(
         .text(" succeeds, where N is the number of nodes with the store");
     steps.push(match members::of_stores(all, services).len() {
         ..=1 => wait,
-        _ => wait.text(". If the stores differ in size, name all their nodes, and omit --replicas"),
+        _ => wait.text(
+            ". If the stores differ in size, name all their nodes, omit --replicas, and check that \
+             the doctor shows each store on all of them",
+        ),
     });
     steps.extend(run(commands::import_lone));
     steps.push(passive("Move the files away once that has succeeded"));

@@ -10,7 +10,7 @@
 
 #{is_loaded := IsLoaded, is_booted := IsBooted} = script:include("status.erl"),
 
-%% Skip the funs on a node without these applications, for the reason that status.erl gives.
+%% Skip the funs on a node without these applications, because they make it load the linter.
 Answers = case lists:member(true, IsLoaded) of
     false ->
         [];

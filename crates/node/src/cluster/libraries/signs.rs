@@ -102,7 +102,7 @@ impl Signs {
         own: &NodeName,
         limit: Duration,
     ) -> Result<Signs, RpcError> {
-        // Send the small script first. The other one has 12 KB, and most nodes do not need it.
+        // Send `status.erl` first, because `signs.erl` has 12 KB and most nodes do not need it.
         let status = Script::new(include_bytes!("status.etf")).bind("Applications", applications());
         let status: Status = status.run(runtime, peer, limit).await?;
         if status.is_loaded.contains(&true) {
@@ -149,8 +149,8 @@ fn applications() -> Term {
     Term::list(WITH_SIGN.map(|library| Term::atom(library.application())))
 }
 
-/// Returns `signs.erl` for the guest `own`. The peer decodes it, because as a [`Term`] it would
-/// take about 170 KiB here.
+/// Returns a script that runs `signs.erl` for the guest `own`. The peer decodes that file, because
+/// as a [`Term`] it would take about 170 KiB here.
 fn script(own: &NodeName) -> Script {
     let temporary = format!("remsh{}@{}", HIDDEN_NODE_NUMBERS.start, own.host());
     let bindings = [

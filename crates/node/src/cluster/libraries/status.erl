@@ -1,7 +1,7 @@
 %% Returns whether each of the `Applications' is loaded, and whether this node has run for two
 %% minutes.
 %%
-%% This file has no fun of its own and no comprehension. Both would make the node load the linter,
+%% This file has no anonymous fun and no comprehension. Both would make the node load the linter,
 %% which delays the guest.
 
 Versions = lists:zipwith(fun application:get_key/2, Applications,

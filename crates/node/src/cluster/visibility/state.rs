@@ -518,7 +518,7 @@ impl State {
         }
         // Accept a returning peer that cannot be asked, as behind a firewall. It may never dial
         // again, so it is protected and checked only after it has connected. Refuse it while our
-        // question is open, unless it keeps hanging up: one hang-up may only mean another restart.
+        // question is open, unless it keeps hanging up. A crash also looks like a hang-up.
         let may_answer = self.asking.contains(peer) && !self.hangs_up(peer);
         if self.has_lapsed(peer) && !may_answer && !self.is_leaving {
             return true;

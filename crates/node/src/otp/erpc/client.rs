@@ -225,7 +225,7 @@ pub async fn call(caller: &impl Caller, request: Request) -> Result<Term, RpcErr
 }
 
 async fn execute(caller: &impl Caller, request: Request) -> Result<Term, RpcError> {
-    // Box the futures of the less common ways, which would otherwise enlarge that of every call.
+    // Box these three futures, so that the future of a plain call need not have their size.
     if let Some(relay) = request.relay.clone() {
         return Box::pin(rex::relay(caller, &relay, request)).await;
     }

@@ -124,7 +124,8 @@ impl Queue {
             self.pieces = batch.pieces;
         }
         let kept = match self.bytes {
-            // Keep no buffer for a connection that has carried little. A node may have thousands.
+            // Keep no buffer for a connection that has written less than such a buffer holds,
+            // because a node may have thousands of them.
             0 if self.taken < KEPT => 0,
             0 => KEPT,
             _ => KEPT_MEANWHILE,

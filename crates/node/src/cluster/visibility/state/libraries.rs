@@ -115,7 +115,7 @@ impl State {
     }
 
     /// Notes that `caller`, a BEAM with this `creation`, dials us. Forgets its ring if it has
-    /// restarted since that was seen, because a node behind a firewall cannot be asked.
+    /// restarted since the ring was seen, because a node behind a firewall cannot be asked.
     pub(in crate::cluster::visibility) fn note_caller(&mut self, caller: &NodeName, creation: u32) {
         if let Some(avoided) = self.avoided.get_mut(caller) {
             avoided.has_dialled = true;

@@ -36,8 +36,8 @@ impl State {
         self.permitted.contains_key(peer) && !self.has_permission(peer)
     }
 
-    /// Returns whether the permission of `peer` has lapsed, and nothing has shown that `peer`
-    /// restricts guests. It is then asked again only because it may run a new library.
+    /// Returns whether the permission of `peer` has lapsed only because it may run a new library:
+    /// it was once permitted as a node without ExESDB, and has not shown ExESDB since.
     pub(super) fn has_lapsed_for_libraries(&self, peer: &NodeName) -> bool {
         let was_unrestricted = (self.permitted.get(peer)).is_some_and(|old| !old.may_restrict);
         was_unrestricted && self.has_lapsed(peer) && !self.restricts(peer)
@@ -54,6 +54,8 @@ impl State {
             let old = self.permitted.get(&node);
             let admitted = old.map_or(now, |old| old.admitted);
             let covered = Some(now);
+            // Do not count a suspicion against a node that was once seen without ExESDB. A busy
+            // code server would otherwise make its next `Node.connect` fail.
             let may_restrict = (self.restricts(&node) || self.suspected.contains(&node))
                 && old.is_none_or(|old| old.may_restrict);
             let permission = Permission {

@@ -507,7 +507,7 @@ fn only_a_returning_peer_without_exesdb_may_connect_without_an_answer() {
 }
 
 #[test]
-fn a_returning_peer_is_permitted_after_a_timeout_unless_it_was_suspected() {
+fn a_returning_peer_is_permitted_after_a_timeout_unless_it_was_always_suspected() {
     for is_suspected in [false, true] {
         let ((mut state, now), peer) = (restarted(), name("p"));
         state.suspect(&Vec::from_iter(is_suspected.then(|| peer.clone())), &[]);
