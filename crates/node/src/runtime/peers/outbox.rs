@@ -124,8 +124,8 @@ impl Queue {
             self.pieces = batch.pieces;
         }
         let kept = match self.bytes {
-            // Keep no buffer for a connection that has written less than such a buffer holds,
-            // because a node may have thousands of them.
+            // Keep no buffer until the connection has written `KEPT` bytes, because a node may have
+            // thousands of idle connections.
             0 if self.taken < KEPT => 0,
             0 => KEPT,
             _ => KEPT_MEANWHILE,

@@ -45,8 +45,8 @@ impl State {
             // about other nodes that it lists.
             PeerAnswer::Hide(_) => return Next::Finish,
             _ if self.phase_permits(peer) => return Next::Finish,
-            // Permit a returning peer that had no ExESDB instead of making it wait, as after a
-            // timeout. It may never dial again, and we check its libraries over the connection.
+            // Permit a returning peer that had no ExESDB, even if its answer is late or says to
+            // wait. It may never dial again, and we check its libraries over the connection.
             PeerAnswer::Wait(_) if self.has_lapsed_for_libraries(peer) => {
                 self.permit(now, vec![peer.clone()]);
                 return Next::Finish;
