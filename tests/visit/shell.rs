@@ -199,20 +199,51 @@ fn a_terminal_behaves_as_in_a_remote_shell() {
 #[test]
 #[ignore = "system"]
 fn a_process_in_pry_goes_on_when_the_shell_is_left() {
+    // The process reports its mailbox, and whether it has its own group leader again.
+    let pry = "spawn(fn -> Process.register(self(), :pried); \
+        leader = spawn(fn -> :ok end); Process.group_leader(self(), leader); \
+        IEx.Pry.pry([], __ENV__); Process.sleep(200); Process.unregister(:pried); \
+        :persistent_term.put(:after_pry, \
+            {Process.info(self(), :messages), Process.group_leader() == leader}) end)";
+    let shell = "elem(Process.info(Process.whereis(:pried), :dictionary), 1)[:iex_server]";
+    let endings: [&dyn Fn(&mut Target, &Tmux); 3] = [
+        &|_, tmux| signal(tmux.pid(), "TERM"),
+        &|_, tmux| signal(tmux.pid(), "KILL"),
+        // A killed shell cannot tell the process to continue.
+        &|ground, tmux| {
+            ground.beam.value(&format!("Process.exit({shell}, :kill)"));
+            tmux.wait(|screen| screen.contains("has exited: :killed"));
+        },
+    ];
     with_tmux(|ground| {
-        for signal_name in ["TERM", "KILL"] {
+        for (end, is_busy) in endings.iter().flat_map(|end| [(end, false), (end, true)]) {
             let tmux = Tmux::beamlink(ground, &["remote", PEER]);
             tmux.wait(|screen| screen.contains(")1>"));
-            let pry = "spawn(fn -> Process.register(self(), :pried); IEx.Pry.pry([], __ENV__) end)";
             ground.beam.value(pry);
             tmux.wait(|screen| screen.contains("Allow?"));
             tmux.types("", "y", "Enter");
-            // Since Elixir 1.19, the prompt of the new session is the usual one.
-            tmux.wait(|screen| screen.contains("pry(") || screen.matches(")1>").count() > 1);
-            signal(tmux.pid(), signal_name);
+            tmux.wait(|screen| screen.matches("Interactive Elixir").count() > 1);
             ground
                 .beam
-                .wait_until("Process.whereis(:pried)", "nil", LIMIT);
+                .wait_until(&format!("is_pid({shell})"), "true", LIMIT);
+            if is_busy {
+                let code = "IO.puts(\"busy#{1}\"); receive do: (:finish -> :ok)";
+                tmux.types(">", code, "Enter");
+                tmux.wait(|screen| screen.contains("busy1"));
+            }
+            end(ground, &tmux);
+            if is_busy {
+                let leader = "elem(Process.info(Process.whereis(:pried), :group_leader), 1)";
+                ground
+                    .beam
+                    .wait_until(&format!("node({leader}) == node()"), "true", LIMIT);
+                ground.beam.value("send(:pried, :finish)");
+            }
+            let report = ":persistent_term.get(:after_pry, nil)";
+            ground
+                .beam
+                .wait_until(report, "{{:messages, []}, true}", LIMIT);
+            ground.beam.value(":persistent_term.erase(:after_pry)");
         }
     });
 }

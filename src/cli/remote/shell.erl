@@ -1,7 +1,7 @@
 % Starts a shell: IEx if Elixir is true and the node has it. Sends {elixir | erlang, Shell}, and
 % returns the exit reason of the shell. Our group leader is the terminal.
 %
-% It is a job, so it gets Send and OnExit (see beamlink::otp::job).
+% It is a job, so it gets Send, OnExit and Guard (see beamlink::otp::job).
 Worker = self(),
 Terminal = group_leader(),
 HasElixir = Elixir andalso element(1, code:ensure_loaded('Elixir.IEx')) =:= module,
@@ -9,22 +9,56 @@ Children = fun(Parents, Pids) ->
     [Pid || Pid <- Pids, {parent, Parent} <- [process_info(Pid, parent)],
             lists:member(Parent, Parents)]
 end,
+% Returns the IEx server for which Pid evaluates code, or undefined. It reads only that key where
+% it can (OTP 26.2 and later), because copying a whole process dictionary may take much memory.
+ServerOf = fun(Pid) ->
+    try process_info(Pid, {dictionary, iex_server}) of
+        {_, Server} -> Server;
+        undefined -> undefined
+    catch error:badarg ->
+        proplists:get_value(iex_server, [Entry || {_, Entries} <- [process_info(Pid, dictionary)],
+                                                  Entry <- Entries])
+    end
+end,
+% Returns {Pid, Server} for each of Pids that is in IEx.pry, and whose Server is one of Shells.
+Pried = fun(Shells, Pids) ->
+    [{Pid, Server} || Pid <- Pids -- Children(Shells, Pids), Server <- [ServerOf(Pid)],
+                      lists:member(Server, Shells)]
+end,
+% Sends Pid the message that ends IEx.pry, which a Server that crashed or was killed has not sent.
+% A second such message would reach the application. So this waits until Pid has left IEx.pry, or
+% is idle there, which shows that its mailbox has no such message.
+EndPry = fun EndPry(Pid, Server) ->
+    case ServerOf(Pid) =:= Server andalso process_info(Pid, [status, current_function]) of
+        [{_, waiting}, {_, {'Elixir.IEx.Evaluator', loop, 1}}] ->
+            Pid ! {done, Server, false};
+        [_, _] ->
+            erlang:send_after(100, self(), again),
+            receive again -> EndPry(Pid, Server) end;
+        _ ->
+            ok
+    end
+end,
 % An evaluator can outlive its shell: IEx does not stop one that is busy, and Erlang's shell does
 % not stop one that traps exits.
 Stop = fun(Shells, Led) ->
-    Before = Led(),
-    Pried = [Pid || Pid <- Before -- Children(Shells, Before),
-                    {dictionary, Dictionary} <- [process_info(Pid, dictionary)],
-                    {iex_server, Server} <- Dictionary, lists:member(Server, Shells)],
-    % IEx lets a process go on that waits in IEx.pry when it notices that its terminal is gone.
-    Pried =/= [] andalso begin
+    % Ask the terminal to exit, because the shell then lets a process in IEx.pry continue. Skip this
+    % if the shell is dead already, so that the terminal can report the shell's exit reason.
+    Pried(Shells, Led()) =/= [] andalso is_process_alive(hd(Shells)) andalso begin
         erlang:send(Terminal, hang_up, [nosuspend, noconnect]),
         Monitor = monitor(process, hd(Shells)),
         erlang:send_after(2000, self(), {'DOWN', Monitor, process, none, timeout}),
         receive {'DOWN', Monitor, _, _, _} -> ok end
     end,
     [exit(Pid, kill) || Pid <- Shells],
-    [exit(Pid, kill) || Pid <- Children(Shells, Led())]
+    Left = Led(),
+    [exit(Pid, kill) || Pid <- Children(Shells, Left)],
+    % Call EndPry only after the job's guard has exited. Until then the guard replaces group
+    % leaders, and could overwrite the one that a process restores when it leaves IEx.pry.
+    [spawn(fun() ->
+         monitor(process, Guard),
+         receive {'DOWN', _, _, _, _} -> EndPry(Pid, Server) end
+     end) || {Pid, Server} <- Pried(Shells, Left)]
 end,
 % A shell that is only starting must not live on either: it would read the node's own console.
 OnExit(fun(Led) -> Stop(Children([Worker], Led()), Led) end),
