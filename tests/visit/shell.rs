@@ -206,17 +206,14 @@ fn a_process_in_pry_goes_on_when_the_shell_is_left() {
         :persistent_term.put(:after_pry, \
             {Process.info(self(), :messages), Process.group_leader() == leader}) end)";
     let shell = "elem(Process.info(Process.whereis(:pried), :dictionary), 1)[:iex_server]";
-    let endings: [&dyn Fn(&mut Target, &Tmux); 3] = [
-        &|_, tmux| signal(tmux.pid(), "TERM"),
-        &|_, tmux| signal(tmux.pid(), "KILL"),
-        // A killed shell cannot tell the process to continue.
-        &|ground, tmux| {
-            ground.beam.value(&format!("Process.exit({shell}, :kill)"));
-            tmux.wait(|screen| screen.contains("has exited: :killed"));
-        },
-    ];
+    let leader = "elem(Process.info(Process.whereis(:pried), :group_leader), 1)";
+    // `None` kills the shell on the node, which then cannot tell the process to continue.
+    let signals = [Some("TERM"), Some("KILL"), None];
     with_tmux(|ground| {
-        for (end, is_busy) in endings.iter().flat_map(|end| [(end, false), (end, true)]) {
+        for (signal_name, is_busy) in signals
+            .iter()
+            .flat_map(|name| [(name, false), (name, true)])
+        {
             let tmux = Tmux::beamlink(ground, &["remote", PEER]);
             tmux.wait(|screen| screen.contains(")1>"));
             ground.beam.value(pry);
@@ -231,9 +228,13 @@ fn a_process_in_pry_goes_on_when_the_shell_is_left() {
                 tmux.types(">", code, "Enter");
                 tmux.wait(|screen| screen.contains("busy1"));
             }
-            end(ground, &tmux);
+            if let Some(signal_name) = signal_name {
+                signal(tmux.pid(), signal_name);
+            } else {
+                ground.beam.value(&format!("Process.exit({shell}, :kill)"));
+                tmux.wait(|screen| screen.contains("has exited: :killed"));
+            }
             if is_busy {
-                let leader = "elem(Process.info(Process.whereis(:pried), :group_leader), 1)";
                 ground
                     .beam
                     .wait_until(&format!("node({leader}) == node()"), "true", LIMIT);
