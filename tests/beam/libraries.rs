@@ -236,8 +236,11 @@ fn a_guest_that_must_be_visible_or_starts_hidden_warns_once_of_each_library() {
             &mut app,
             "load(:quantum, [App.Jobs.NodeSelectorBroadcaster])",
         );
-        visible.wait_event(LIMIT, |event| event["library"] == "Quantum");
-        assert_eq!(warned_of(&visible), ["Cachex", "Horde", "Quantum", "ecron"]);
+        let expected = ["Cachex", "Horde", "Quantum", "ecron"];
+        for library in expected {
+            visible.wait_event(LIMIT, |event| event["library"] == library);
+        }
+        assert_eq!(warned_of(&visible), expected);
         assert_eq!(app.value(ARRIVALS), "[nodeup: :visible]");
         assert!(visible.terminate().unwrap().success());
 
