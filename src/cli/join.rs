@@ -77,7 +77,9 @@ async fn join(settings: Settings, flags: &Flags, exports: &mut Exports) -> Exit 
     // Open the backup's directory before joining, for the same reason.
     let backup = tokio::select! {
         opened = open_backup(&settings) => match opened {
-            Ok(backup) => backup,
+            Ok(backup) => backup.map(|backup| {
+                backup.with_command_flags(flags.for_command() + super::settings::cookie_for_command(flags))
+            }),
             Err(error) => return not_started(&error, Exit::NotStarted),
         },
         signal = signals.next() => return left_on(signal),

@@ -17,15 +17,21 @@ pub(crate) struct Backup {
     /// In seconds; `None` until the first copy is complete.
     age: Option<f64>,
     missing_events: Option<u64>,
+    overwritten_events: Option<u64>,
     error: Option<String>,
+    /// What to do about the missing events, and about the overwritten ones.
+    #[serde(skip)]
+    advice: [Option<String>; 2],
 }
 
 impl From<BackupStatus> for Backup {
     fn from(status: BackupStatus) -> Backup {
         Backup {
+            advice: [status.loss_advice(), status.overwrite_advice()],
             store: status.store,
             age: status.age.map(|age| age.as_secs_f64()),
             missing_events: status.missing_events,
+            overwritten_events: status.overwritten_events,
             error: status.error,
         }
     }
@@ -52,13 +58,15 @@ impl Backup {
             )),
             Some(_) => None,
         };
-        let missing = self.missing_events.filter(|count| *count > 0).map(|count| {
-            format!(
-                "keeping saved events that {store} lacks, {count} in all: follow \"Restore\" in \
-                 docs/BACKUP.md"
-            )
-        });
-        missing.into_iter().chain(old)
+        let kept = |count: Option<u64>, verb, advice: &Option<String>| {
+            let (count, advice) = count.zip(advice.as_ref())?;
+            Some(format!(
+                "keeping saved events that {store} {verb}, {count} in all: {advice}"
+            ))
+        };
+        let missing = kept(self.missing_events, "lacks", &self.advice[0]);
+        let overwritten = kept(self.overwritten_events, "has overwritten", &self.advice[1]);
+        missing.into_iter().chain(old).chain(overwritten)
     }
 }
 
@@ -73,10 +81,17 @@ pub(super) fn metrics(page: &mut Exposition, backups: &[Backup]) {
         let age = backup.age.unwrap_or(f64::INFINITY);
         page.sample(&[("store", &backup.store)], age);
     }
-    let help = "Saved events that the store lacks; absent while that is unknown.";
+    let help = "Saved events that the store has lost; absent while that is unknown.";
     page.metric("beamlink_backup_missing_events", Kind::Gauge, help);
     for backup in backups {
         if let Some(count) = backup.missing_events {
+            page.sample(&[("store", &backup.store)], count);
+        }
+    }
+    let help = "Saved events that the store has overwritten; absent while that is unknown.";
+    page.metric("beamlink_backup_overwritten_events", Kind::Gauge, help);
+    for backup in backups {
+        if let Some(count) = backup.overwritten_events {
             page.sample(&[("store", &backup.store)], count);
         }
     }
@@ -99,7 +114,9 @@ mod tests {
                 store: "reg_gh".to_owned(),
                 age,
                 missing_events,
+                overwritten_events: None,
                 error: None,
+                advice: [(missing_events > Some(0)).then(String::new), None],
             };
             assert_eq!(backup.warnings().count(), warnings, "{backup:?}");
             let mut page = Exposition::default();

@@ -1,4 +1,4 @@
-//! `beamlink events export`, `import` and `compare`.
+//! `beamlink events export` and `import`.
 
 use std::cell::Cell;
 use std::fs::File;
@@ -22,6 +22,8 @@ use crate::cli::visit::{Answer, Failure};
 use crate::cli::{console, limits};
 
 const CONTINUE: &str = "the import is incomplete; run the same command again to continue";
+const AFTER_CONFLICT: &str = "If the store was erased, run `beamlink events restore` in place of \
+    this command. Otherwise --keep-both imports them under other names";
 
 #[derive(clap::Args)]
 pub(super) struct Export {
@@ -139,8 +141,8 @@ pub(super) struct Import {
     /// of `join --backup`, or - for stdin
     #[arg(value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
-    /// If a stream differs from the one in the store, import it as STREAM.conflict-N instead of
-    /// failing
+    /// If a stream differs from the one in the store, append the events that the store lacks to
+    /// STREAM.conflict-N instead of failing. After an erasure, use `events restore` instead
     #[arg(long)]
     keep_both: bool,
     #[arg(skip)]
@@ -197,8 +199,8 @@ impl Action for Import {
         let mut text = format!("stored {stored}; {name} now contains {exports}");
         if imported.renamed > 0 {
             text += &format!(
-                "\nconflicts with the store: {}. Each exported stream or snapshot that differs \
-                 has a new name that ends in .conflict-N; `beamlink events streams` lists the \
+                "\nconflicts with the store: {}. The events and snapshots that differ are under \
+                 names that end in .conflict-N; `beamlink events streams` lists the \
                  streams. Let the application decide how they fit together before the writes start",
                 imported.renamed
             );
@@ -267,14 +269,13 @@ impl Import {
             }
             BackupError::Conflict { .. } if !self.keep_both && is_one_of_several => {
                 Failure::remote(format!(
-                    "{}: {error}; --keep-both imports them under other names. The next files \
-                     were not imported",
+                    "{}: {error}. The next files were not imported. {AFTER_CONFLICT}",
                     Import::name(path)
                 ))
             }
-            BackupError::Conflict { .. } if !self.keep_both => Failure::remote(format!(
-                "{error}; --keep-both imports them under other names"
-            )),
+            BackupError::Conflict { .. } if !self.keep_both => {
+                Failure::remote(format!("{error}. {AFTER_CONFLICT}"))
+            }
             error => error.into(),
         })
     }
@@ -312,73 +313,33 @@ impl Import {
     }
 }
 
-#[derive(clap::Args)]
-pub(super) struct Compare {
-    /// Files of `events export` or `join --backup`, or the directory of `join --backup`
-    #[arg(value_name = "FILE", required = true)]
-    files: Vec<PathBuf>,
-}
-
-impl Action for Compare {
-    async fn run(&self, store: Store, _: &Visitor, _: &Visit) -> Result<Answer, Failure> {
-        let (mut lacking, mut unread) = (Vec::new(), Vec::new());
-        let mut files = 0;
-        for path in &self.files {
-            let opened = match File::open(path) {
-                Ok(file) => files_of(&store, path, file)
-                    .await
-                    .map_err(|failure| failure.message),
-                Err(error) => Err(format!("{}: {}", path.display(), FormatError::Read(error))),
-            };
-            for (path, file) in opened
-                .map_err(|message| unread.push(message))
-                .unwrap_or_default()
-            {
-                let name = path.display();
-                files += 1;
-                match store.backup().count_missing(file).await {
-                    Ok(0) => {}
-                    Ok(count) => lacking.push(format!("{} of {name}", of(count, "record"))),
-                    Err(BackupError::Format(error)) => unread.push(format!("{name}: {error}")),
-                    Err(error) => return Err(error.into()),
-                }
-            }
-        }
-        let name = store.name();
-        if !lacking.is_empty() {
-            unread.iter().for_each(console::warning);
-            let is_directory = self.files.iter().any(|path| path.is_dir());
-            let input = if is_directory { "DIR" } else { "FILE" };
-            return Err(Failure::remote(format!(
-                "{name} lacks {}; `beamlink events import {input} --keep-both` stores them",
-                lacking.join(", and ")
-            )));
-        }
-        if !unread.is_empty() {
-            return Err(Failure::usage(unread.join("; ")));
-        }
-        let text = format!("{name} has all that is in {}", of(files, "file"));
-        Ok(Answer::new(text, json!({"store": name, "files": files})))
-    }
-}
-
 /// Returns the store's files if `file` is the directory of a continuous backup, and else `file`.
-async fn files_of(store: &Store, path: &Path, file: File) -> Result<Vec<(PathBuf, File)>, Failure> {
+pub(super) async fn files_of(
+    store: &Store,
+    path: &Path,
+    file: File,
+) -> Result<Vec<(PathBuf, File)>, Failure> {
     if !file.metadata().is_ok_and(|file| file.is_dir()) {
         return Ok(vec![(path.to_owned(), file)]);
     }
     let opened = store.backup().open_files(path).await;
-    opened.map_err(|error| {
-        let advice = match &error {
-            BackupError::File {
-                source: FormatError::OverLimit(_),
-                ..
-            } => limits::advice(),
-            BackupError::File { .. } => ", or see \"Restore\" in docs/BACKUP.md",
-            _ => "",
-        };
-        Failure::usage(format!("{error}{advice}"))
-    })
+    opened.map_err(|error| unreadable(&error))
+}
+
+/// Returns the failure for a file or a directory that cannot be used.
+pub(super) fn unreadable(error: &BackupError) -> Failure {
+    let advice = match error {
+        BackupError::File {
+            source: FormatError::OverLimit(_),
+            ..
+        } => limits::advice(),
+        BackupError::File {
+            source: FormatError::Damaged { .. },
+            ..
+        } => ", or see \"A damaged file\" in docs/BACKUP.md",
+        _ => "",
+    };
+    Failure::usage(format!("{error}{advice}"))
 }
 
 impl From<BackupError> for Failure {
@@ -390,7 +351,7 @@ impl From<BackupError> for Failure {
                 Failure::usage(format!("{error}: specify another file, or add --force"))
             }
             BackupError::Loss { .. } => Failure::remote(format!(
-                "{error}; if the store was reset, import that file; to export anyway and keep the \
+                "{error}; if the store was reset, restore that file; to export anyway and keep the \
                  file under another name, omit --fail-on-loss"
             )),
             _ => Failure::remote(error),
@@ -403,7 +364,7 @@ fn incomplete(failure: Failure) -> Failure {
 }
 
 /// Drops `work` at SIGINT or SIGTERM, so that it can remove its temporary file.
-async fn until_signal<T>(
+pub(super) async fn until_signal<T>(
     work: impl Future<Output = T>,
     exit: Exit,
     consequence: &str,
@@ -432,7 +393,7 @@ fn described(counts: Counts) -> String {
     format!("{events} in {streams} and {snapshots}")
 }
 
-fn of(count: u64, noun: &str) -> String {
+pub(super) fn of(count: u64, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 

@@ -4,6 +4,8 @@
 //! same term, the line also has `data_etf` or `id_etf`: the term in the External Term Format, in
 //! Base64.
 
+use std::time::SystemTime;
+
 use beamlink::eventstore::{Event, NewEvent, Payload, StoreError};
 use beamlink::term::{Decoder, Term, count};
 use data_encoding::BASE64;
@@ -82,7 +84,12 @@ fn fields(event: &NewEvent) -> Value {
 }
 
 fn created(event: &Event) -> String {
-    let time = jiff::Timestamp::try_from(event.created).unwrap_or(jiff::Timestamp::MAX);
+    timestamp(event.created)
+}
+
+/// Returns a time in UTC, with microseconds.
+pub(super) fn timestamp(time: SystemTime) -> String {
+    let time = jiff::Timestamp::try_from(time).unwrap_or(jiff::Timestamp::MAX);
     format!("{time:.6}")
 }
 

@@ -3,24 +3,27 @@
 mod action;
 mod append;
 mod backup;
+mod compare;
 mod input;
 mod integers;
 mod line;
 mod overview;
 mod pipe;
+mod plan;
 mod position_file;
 mod progress;
 mod read;
+mod restore;
 mod search;
 mod sides;
 mod tail;
 
 use super::exit::Exit;
-use super::settings::{Events, Surroundings, VisitFlags};
+use super::settings::{Events, SettingsError, Surroundings, VisitFlags};
 use super::visit;
 use action::Action;
 
-/// Append, read, follow, export and import the events of an ExESDB store
+/// Append, read, follow, export and restore the events of an ExESDB store
 #[derive(clap::Args)]
 pub(crate) struct EventsArgs {
     #[command(subcommand)]
@@ -56,10 +59,16 @@ enum Subcommand {
     /// The import skips records that the store has already, and never overwrites one. Run it again
     /// to continue after an interruption.
     Import(With<backup::Import>),
+    /// Give an erased store its history back, from a continuous backup or exports
+    ///
+    /// It protects the nodes, waits until the writes have stopped, and gives each stream its longest
+    /// history. Other events go to STREAM.conflict-N. If histories differ, it prints its plan and
+    /// exits with 17, unless you add --replace. Run it again after an interruption.
+    Restore(Box<With<restore::Restore>>),
     /// Check that the store has all events and snapshots of these exports or backups
     ///
     /// It changes nothing, and exits with 17 if one is missing.
-    Compare(With<backup::Compare>),
+    Compare(With<compare::Compare>),
 }
 
 // Combines the arguments of one subcommand (`A`) with those that all subcommands share. This is not
@@ -92,13 +101,28 @@ pub(crate) fn run(args: EventsArgs) -> Exit {
         Subcommand::Health(args) => run_action(args),
         Subcommand::Export(args) => run_action(args),
         Subcommand::Import(args) => run_action(args),
-        Subcommand::Compare(args) => run_action(args),
+        Subcommand::Restore(args) => run_configured(*args, restore::Restore::configure),
+        Subcommand::Compare(args) => run_configured(args, |compare, settings| {
+            compare.flags.clone_from(&settings.command_flags);
+            Ok(())
+        }),
     }
 }
 
 fn run_action(args: With<impl Action + clap::Args>) -> Exit {
+    run_configured(args, |_, _| Ok(()))
+}
+
+/// Runs an action after `configure` has given it the settings that only it needs.
+fn run_configured<A: Action + clap::Args>(
+    mut args: With<A>,
+    configure: impl FnOnce(&mut A, &mut Events) -> Result<(), SettingsError>,
+) -> Exit {
     let (node, store) = (args.node.as_deref(), args.store.as_deref());
-    match Events::resolve(node, store, &args.flags, &Surroundings::of_this_process()) {
+    let settings = Events::resolve(node, store, &args.flags, &Surroundings::of_this_process());
+    match settings
+        .and_then(|mut settings| configure(&mut args.own, &mut settings).map(|()| settings))
+    {
         Ok(mut settings) => {
             if args.own.acts() {
                 settings.act();

@@ -1,4 +1,4 @@
-//! Shows the progress of an export or an import in one line of stderr, if that is a terminal.
+//! Shows the progress of an export, an import or a restore in one line of a terminal's stderr.
 
 use std::io::{self, IsTerminal as _, Write as _};
 use std::sync::Mutex;
@@ -11,37 +11,47 @@ const ERASE_LINE: &str = "\r\x1b[K";
 
 /// Dropping it erases the line.
 pub(super) struct Progress {
-    verb: &'static str,
     is_terminal: bool,
-    /// When the line was last written.
-    shown: Mutex<Option<Instant>>,
+    line: Mutex<Line>,
+}
+
+struct Line {
+    verb: &'static str,
+    /// When it was last written.
+    shown: Option<Instant>,
 }
 
 impl Progress {
     pub(super) fn new(verb: &'static str) -> Progress {
         Progress {
-            verb,
             is_terminal: io::stderr().is_terminal(),
-            shown: Mutex::default(),
+            line: Mutex::new(Line { verb, shown: None }),
+        }
+    }
+
+    /// Sets the verb of the next counts.
+    pub(super) fn begin(&self, verb: &'static str) {
+        if let Ok(mut line) = self.line.lock() {
+            line.verb = verb;
         }
     }
 
     pub(super) fn show(&self, done: u64, total: Option<u64>) {
         if self.is_terminal
-            && let Ok(mut shown) = self.shown.lock()
-            && shown.is_none_or(|shown| shown.elapsed() >= INTERVAL)
+            && let Ok(mut line) = self.line.lock()
+            && line.shown.is_none_or(|shown| shown.elapsed() >= INTERVAL)
         {
-            *shown = Some(Instant::now());
+            line.shown = Some(Instant::now());
             let total = total.map_or_else(String::new, |total| format!(" of {total}"));
-            let line = format!("{ERASE_LINE}{} {done}{total} records", self.verb);
-            let _ = stdio::stderr().write_all(line.as_bytes());
+            let text = format!("{ERASE_LINE}{} {done}{total} records", line.verb);
+            let _ = stdio::stderr().write_all(text.as_bytes());
         }
     }
 }
 
 impl Drop for Progress {
     fn drop(&mut self) {
-        if self.shown.get_mut().is_ok_and(|shown| shown.is_some()) {
+        if self.line.get_mut().is_ok_and(|line| line.shown.is_some()) {
             let _ = stdio::stderr().write_all(ERASE_LINE.as_bytes());
         }
     }

@@ -1,5 +1,8 @@
 //! The settings of `beamlink events`.
 
+use beamlink_wire::shell::quoted;
+
+use super::Flags;
 use super::error::SettingsError;
 use super::origin::Origin;
 use super::resolve::{self, Resolver};
@@ -17,6 +20,10 @@ pub(crate) struct Events {
     /// The search and the settings for the nodes that it finds, or `None` if a node is given. An
     /// error is reported only if `ex_esdb` on this host is not used.
     pub(crate) search: Option<Result<(Search, Visit), SettingsError>>,
+    /// Whether `restore` protects the nodes. The other commands ignore an error.
+    pub(crate) protects_exesdb: Result<bool, SettingsError>,
+    /// The given flags that a printed command needs to reach the same node.
+    pub(crate) command_flags: String,
 }
 
 impl Events {
@@ -58,7 +65,12 @@ impl Events {
                 (visit, Some(search.and_then(|search| Ok((search, base?)))))
             }
         };
+        let no_protection = from.with_default(&table::NO_PROTECT_EXESDB, resolve::switch);
+        let node = node.map(|node| format!(" --node {}", quoted(node)));
+        let command_flags = from.command_flags(&flags) + cookie_for_command(&flags);
         Ok(Events {
+            protects_exesdb: no_protection.map(|is_off| !is_off),
+            command_flags: node.unwrap_or_default() + &command_flags,
             visit,
             store,
             search,
@@ -71,5 +83,14 @@ impl Events {
         if let Some(Ok((_, base))) = &mut self.search {
             base.acts = true;
         }
+    }
+}
+
+/// Returns the word that stands for `--cookie` in a printed command, if that flag was given. The
+/// shell refuses the command unless the user has set the variable.
+pub(crate) fn cookie_for_command(flags: &Flags) -> &'static str {
+    match flags.get(&table::COOKIE) {
+        Some(_) => r#" --cookie="${RELEASE_COOKIE:?set it to the cookie}""#,
+        None => "",
     }
 }

@@ -34,7 +34,7 @@ pub(crate) use cookie_sources::cookie_sources;
 pub(crate) use discover::{Discover, Way};
 pub(crate) use doctor::{DoctorFlags, Examine};
 pub(crate) use error::SettingsError;
-pub(crate) use events::Events;
+pub(crate) use events::{Events, cookie_for_command};
 pub(crate) use flags::{Flags, Joining, JoiningOrVisiting, Only, with_dashed_secrets};
 pub(crate) use gossip::{Heartbeat, HeartbeatFlags, Listen, ListenFlags};
 pub(crate) use peer::Peer;

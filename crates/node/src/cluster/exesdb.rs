@@ -1,4 +1,5 @@
-//! All that a node knows about ExESDB 0.11, and the defect by which guests can erase a store.
+//! What a guest knows about ExESDB 0.11, and the defect by which guests can erase a store. The
+//! client for its events is in `eventstore`.
 //!
 //! The `ClusterMonitor` of its gateway broadcasts each `nodeup` and `nodedown` on a PubSub that
 //! does not exist, and crashes. Its supervisor allows three restarts in 5 s, counted in whole
@@ -88,6 +89,30 @@ pub async fn has_defect(runtime: &Runtime, peer: &NodeName) -> Result<bool, RpcE
 pub async fn defect(runtime: &Runtime, peer: &NodeName) -> Result<Option<Defect>, RpcError> {
     let budgets = ask_one(runtime, peer, Action::Look).await?;
     Ok(budgets.iter().find_map(|(_, budget)| budget.defect()))
+}
+
+/// Protects `peer` and the nodes that it lists, if they have the defect. Returns those that are
+/// protected, and those whose protection is still pending. A silent node is in neither list.
+#[cfg(feature = "eventstore")]
+pub(crate) async fn protect(
+    runtime: &Runtime,
+    peer: &NodeName,
+) -> Result<(Vec<NodeName>, Vec<NodeName>), RpcError> {
+    let mut nodes = NodeName::all_in(&call(runtime, peer, ("erlang", "nodes"), vec![]).await?);
+    nodes.push(peer.clone());
+    nodes.sort();
+    let gateways = Gateways::find(runtime, peer, nodes).await?;
+    let (name, protects) = (runtime.name(), true);
+    let action = Action::Protect(Guest { name, protects });
+    let (mut protected, mut pending) = (Vec::new(), Vec::new());
+    for (node, budget) in gateways.ask(&gateways.nodes, action).await? {
+        if budget.is_protected {
+            protected.push(node);
+        } else if budget.pending_for.is_some() {
+            pending.push(node);
+        }
+    }
+    Ok((protected, pending))
 }
 
 /// Does `action` on `peer` alone, and returns its budget if it has one.

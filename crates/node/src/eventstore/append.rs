@@ -11,10 +11,10 @@ use super::records::check_stream;
 use super::store::{Store, persist};
 
 /// The store applies nothing else while it writes the events of one append.
-const MOST_EVENTS: usize = 1000;
+pub(super) const MOST_EVENTS: usize = 1000;
 /// The size at which an append is split. A Ra command travels to the followers as one message, and
 /// their heartbeats wait behind it.
-const MOST_BYTES: usize = 8 << 20;
+pub(super) const MOST_BYTES: usize = 8 << 20;
 
 type Outcome = Result<u64, AppendError>;
 

@@ -46,6 +46,10 @@ impl Link {
         self.runtime.is_stopped() || !self.runtime.can_seek()
     }
 
+    pub(super) fn relays(&self) -> Vec<NodeName> {
+        self.relays.lock().unpoisoned().clone()
+    }
+
     pub(super) fn set_relays(&self, relays: Vec<NodeName>) {
         *self.relays.lock().unpoisoned() = relays;
     }

@@ -26,10 +26,11 @@ const OPENING: &[Mfa] = &[
 /// The further functions that a write needs. A store that lacks one can still be exported.
 const WRITING: &[Mfa] = &[
     ("Elixir.ExESDB.StreamsHelper", "to_event_record", 5),
-    ("khepri", "create", 4),
     ("khepri", "get", 3),
     ("khepri", "put", 4),
     ("khepri", "transaction", 5),
+    ("khepri_tx", "exists", 1),
+    ("khepri_tx", "get", 1),
     ("khepri_tx", "put", 2),
 ];
 

@@ -772,6 +772,7 @@ pub const COMMON_OF_JOIN: &[&Setting] = &[
     &SECRET_FILE,
     &PEER,
     &DISCOVER,
+    &BACKUP,
     &HTTP,
     &JSON,
 ];

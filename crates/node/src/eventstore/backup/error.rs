@@ -2,13 +2,15 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use super::format::{Counts, FormatError};
 use super::loss::Kept;
+use super::restore::RestorePlan;
 use crate::NodeName;
 use crate::eventstore::error::StoreError;
 
-/// Why an export, an import or a continuous backup is not complete.
+/// Why an export, an import, a restore or a continuous backup is not complete.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum BackupError {
@@ -83,6 +85,31 @@ pub enum BackupError {
         /// A human-readable description of the first event or snapshot that differs.
         first: String,
     },
+    /// A restore has waited in vain, and has changed no record.
+    #[error("nothing was restored after {} s of waiting: {reason}", .waited.as_secs())]
+    #[non_exhaustive]
+    NotReady {
+        /// The limit of [`Backup::wait`](super::Backup::wait).
+        waited: Duration,
+        /// A human-readable description of the last reason to wait.
+        reason: String,
+    },
+    /// A restore has changed no record, because a history would lose the name of its stream. Check
+    /// this plan, and repeat the restore with [`Backup::replace`](super::Backup::replace).
+    #[error("nothing was restored, because the store and the files have different histories")]
+    NeedsReplace(Box<RestorePlan>),
+    /// The store still lacks saved records, because it has changed meanwhile. Nothing is lost.
+    #[error(
+        "the store still lacks {left} saved records, because it was written or reset meanwhile; \
+         stop all writes, and run the same command again"
+    )]
+    #[non_exhaustive]
+    Unfinished {
+        /// The number of those events and snapshots.
+        left: u64,
+        /// What was planned. Any part of it may have been done.
+        plan: Box<RestorePlan>,
+    },
     /// A directory or a file of a continuous backup cannot be read or written.
     #[error("cannot use {}: {source}", .path.display())]
     Directory {
@@ -97,7 +124,7 @@ pub enum BackupError {
     /// This directory of a store does not exist, or its files have no records.
     #[error("{} has no saved events; check the directory and the store's name", .0.display())]
     NoFiles(PathBuf),
-    /// A file in the directory of a continuous backup is damaged, or cannot be read.
+    /// A file of a restore, or in the directory of a continuous backup, is damaged or unreadable.
     #[error("{}: {source}", .path.display())]
     File {
         /// The file.

@@ -4,9 +4,11 @@
 use std::fmt;
 use std::io::{self, Read};
 
+use bytes::Bytes;
 use flate2::Crc;
 
 use crate::eventstore::fetch::{Limit, excess, terms_in};
+use crate::eventstore::records::as_map;
 use crate::term::{Decoder, Fault, Term, skip};
 
 /// A conversion of the encoding changes the first byte, and one of the line ends the last three.
@@ -18,7 +20,7 @@ const CONTINUOUS: u32 = 2;
 /// The size of the signature and the version, in bytes.
 pub(super) const HEADER: u64 = SIGNATURE.len() as u64 + 4;
 /// The limit for one encoded record, in bytes.
-const LARGEST: u32 = 256 << 20;
+pub(super) const LARGEST: u32 = 256 << 20;
 
 /// The number of streams, events and snapshots in an export.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -137,6 +139,18 @@ pub struct Record {
 }
 
 impl Record {
+    /// Returns the bytes of the record, without its size and its checksum.
+    pub(super) fn encode(&self) -> Result<Bytes, FormatError> {
+        let body = self.to_term().to_external().ok();
+        let body = body.filter(|body| body.len() <= LARGEST as usize);
+        body.ok_or_else(|| FormatError::TooLarge(self.key.to_string()))
+    }
+
+    /// Reads what [`Record::encode`] has returned.
+    pub(super) fn decode(body: Vec<u8>) -> Option<Record> {
+        Record::from_term(&uncompressed(body)?)
+    }
+
     fn to_term(&self) -> Term {
         let tag = self.key.source.as_ref().map_or("event", |_| "snapshot");
         let head = [Term::atom(tag)].into_iter().chain(self.key.source.clone());
@@ -164,6 +178,11 @@ impl Record {
         let value = value.clone();
         Some(Record { key, value })
     }
+}
+
+/// Returns the time at which an event was created, in microseconds since 1970.
+pub(super) fn created(event: &Term) -> Option<i64> {
+    as_map(event)?.get_atom("created_epoch")?.as_int()
 }
 
 /// Returns whether `term` is an atom or a binary. khepri would treat any other term in a path as a
@@ -210,9 +229,7 @@ impl Encoder {
     }
 
     pub fn add(&mut self, record: &Record) -> Result<(), FormatError> {
-        let body = record.to_term().to_external().ok();
-        let body = body.filter(|body| body.len() <= LARGEST as usize);
-        self.frame(&body.ok_or_else(|| FormatError::TooLarge(record.key.to_string()))?);
+        self.frame(&record.encode()?);
         count(&mut self.counts, &record.key);
         Ok(())
     }
@@ -337,6 +354,17 @@ impl<R: Read> Reader<R> {
         }
     }
 
+    /// Returns an encoder for the records that follow those which were read.
+    pub(super) fn encoder(&self) -> Encoder {
+        let mut crc = Crc::new();
+        crc.combine(&self.crc);
+        Encoder {
+            bytes: Vec::new(),
+            crc,
+            counts: self.counts,
+        }
+    }
+
     /// Reads one record with its size and its checksum, and decodes it.
     fn term(&mut self) -> Result<Term, FormatError> {
         let offset = self.offset;
@@ -391,10 +419,7 @@ impl<R: Read> Reader<R> {
             }
         }
         self.terms += terms as u64;
-        let mut decoder = Decoder::new(body.into());
-        let term = decoder.versioned_up_to(0).ok();
-        let term = term.filter(|_| decoder.remaining().is_empty());
-        term.ok_or_else(|| damaged("the record is not an uncompressed term"))
+        uncompressed(body).ok_or_else(|| damaged("the record is not an uncompressed term"))
     }
 
     fn has_only_zeros_left(&mut self) -> io::Result<bool> {
@@ -423,6 +448,13 @@ impl<R: Read> Reader<R> {
         let bytes = bytes.map_err(|_| FormatError::Incomplete { length })?;
         Ok(u32::from_be_bytes(bytes))
     }
+}
+
+/// Decodes exactly one term, which must not be compressed.
+fn uncompressed(body: Vec<u8>) -> Option<Term> {
+    let mut decoder = Decoder::new(body.into());
+    let term = decoder.versioned_up_to(0).ok();
+    term.filter(|_| decoder.remaining().is_empty())
 }
 
 /// Returns whether `bytes`, without the zeros at their end, can be the beginning of an encoded term

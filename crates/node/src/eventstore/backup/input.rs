@@ -5,7 +5,9 @@ use std::io::{self, BufReader, Cursor, Read, Seek as _, SeekFrom};
 use std::os::unix::fs::FileExt as _;
 use std::sync::Arc;
 
-use super::format::{Counts, Encoder, FormatError, Reader};
+use tokio::task::spawn_blocking;
+
+use super::format::{Counts, Encoder, FormatError, LARGEST, Reader};
 use super::table::Table;
 use crate::eventstore::fetch::Limit;
 
@@ -66,7 +68,7 @@ impl Index {
 
     fn of(mut reader: Reader<impl Read>) -> Result<Index, FormatError> {
         let mut table = Table::default();
-        while table.read_next(&mut reader, |_, offset| offset)? {}
+        while table.read_next(&mut reader, |_, offset| offset)?.is_some() {}
         let counts = table.counts();
         let events = table.streams.into_values().flatten();
         let offsets = events.chain(table.snapshots.into_values()).collect();
@@ -108,12 +110,7 @@ impl<F: Fn(&mut [u8], u64) -> io::Result<()>> Sorted<F> {
         else {
             return Ok(self.encoder.take().map(Encoder::finish).unwrap_or_default());
         };
-        // Do not check the record again, because a backup never changes what it has written.
-        let mut size = [0; 4];
-        (self.read_at)(&mut size, offset)?;
-        let mut body = vec![0; u32::from_be_bytes(size) as usize];
-        (self.read_at)(&mut body, offset + 4)?;
-        encoder.frame(&body);
+        encoder.frame(&body_at(&self.read_at, offset)?);
         self.next += 1;
         Ok(encoder.take())
     }
@@ -125,5 +122,34 @@ impl<F: Fn(&mut [u8], u64) -> io::Result<()>> Read for Sorted<F> {
             self.encoded = Cursor::new(self.encode_next()?);
         }
         self.encoded.read(buffer)
+    }
+}
+
+/// Returns the encoded record at `offset`. It does not check the record again, because neither an
+/// export nor a backup changes what it has written.
+pub(super) fn body_at(
+    read_at: impl Fn(&mut [u8], u64) -> io::Result<()>,
+    offset: u64,
+) -> io::Result<Vec<u8>> {
+    let mut size = [0; 4];
+    read_at(&mut size, offset)?;
+    let mut body = vec![0; u32::from_be_bytes(size).min(LARGEST) as usize];
+    read_at(&mut body, offset + 4)?;
+    Ok(body)
+}
+
+/// Begins to read files on a thread that may block, and returns the result when that has finished.
+pub(super) fn read_blocking<T, E>(
+    read: impl FnOnce() -> Result<T, E> + Send + 'static,
+) -> impl Future<Output = Result<T, E>>
+where
+    T: Send + 'static,
+    E: From<FormatError> + Send + 'static,
+{
+    let reading = spawn_blocking(read);
+    async {
+        reading
+            .await
+            .map_err(|error| FormatError::Read(error.into()))?
     }
 }

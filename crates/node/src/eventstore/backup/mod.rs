@@ -1,25 +1,29 @@
 //! Exports a whole store or copies it continuously, and imports it again. `docs/BACKUP.md` is the
 //! manual.
 
+mod conflicts;
 mod continuous;
-mod copies;
 mod error;
 mod export;
 pub(super) mod format;
 mod import;
 pub(super) mod input;
 mod loss;
+mod paths;
 mod requests;
+mod restore;
 mod table;
 mod target;
 #[cfg(test)]
 mod tests;
+mod writer;
 
 use std::convert::Infallible;
 use std::fmt;
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use tokio::task::spawn_blocking;
 
@@ -28,19 +32,20 @@ pub use error::BackupError;
 pub use format::{Counts, FormatError};
 pub use import::Imported;
 pub use loss::Kept;
+pub use restore::{Compared, History, RestorePlan, RestoreStage, StreamConflict};
 
 use super::error::StoreError;
-use super::fetch::Limit;
 use super::sides::OtherSide;
 use super::store::Store;
 use crate::NodeName;
 use crate::term::{Term, from_term};
-use input::Input;
-use requests::Missing;
+use input::{Input, read_blocking};
+use requests::Records as _;
+use restore::{SavedFile, Wait};
 use target::Target;
 
 impl Store {
-    /// Prepares an export, an import or a continuous backup of all streams and snapshots.
+    /// Prepares an export, an import, a restore or a continuous backup of all streams and snapshots.
     pub fn backup(&self) -> Backup<'_> {
         Backup {
             store: self,
@@ -49,12 +54,14 @@ impl Store {
             replica: None,
             allow_incomplete: false,
             keep_both: false,
+            wait: Wait {
+                limit: Duration::from_secs(120),
+                protects: true,
+                is_alone: false,
+            },
             progress: Box::new(|_, _| {}),
+            stage: None,
         }
-    }
-
-    fn limit(&self) -> Limit {
-        Limit::of(&self.shared.locator.link)
     }
 }
 
@@ -125,13 +132,17 @@ pub struct Backup<'a> {
     replica: Option<NodeName>,
     allow_incomplete: bool,
     keep_both: bool,
+    wait: Wait,
     progress: Box<dyn Fn(u64, Option<u64>) + Send + Sync + 'a>,
+    stage: Option<Box<dyn Fn(RestoreStage) + Send + Sync + 'a>>,
 }
 
 impl<'a> Backup<'a> {
     /// Lets [`Backup::save`] and [`Backup::export_file`] replace an existing file, once the new
     /// export is complete. The old file is [kept](Kept) under another name unless it is empty, or
     /// is an intact export whose events are all in the new one.
+    ///
+    /// It also lets [`Backup::restore`] move a history to a conflict stream.
     pub fn replace(self, replace: bool) -> Backup<'a> {
         Backup { replace, ..self }
     }
@@ -184,12 +195,11 @@ impl<'a> Backup<'a> {
         }
     }
 
-    /// Lets [`Backup::import_file`] keep both copies of a stream that differs between the export
-    /// and the store.
+    /// Lets [`Backup::import_file`] store the events that do not fit into the store's stream.
     ///
-    /// The whole exported stream is imported as `STREAM.conflict-N`, with the lowest `N` for which
-    /// that stream has no conflicting events. The input must be a regular file, because it is read
-    /// more than once.
+    /// The stream stays as it is. Each saved event that is neither there nor in one of its conflict
+    /// streams is appended to `STREAM.conflict-N`, with a new number. That includes the events which
+    /// a continuous backup has kept after they were overwritten. The input must be a regular file.
     pub fn keep_both(self, keep_both: bool) -> Backup<'a> {
         Backup { keep_both, ..self }
     }
@@ -342,8 +352,79 @@ impl<'a> Backup<'a> {
     ) -> Result<Vec<(PathBuf, File)>, BackupError> {
         let (path, store) = (path.as_ref().to_owned(), self.store.name().to_owned());
         let limit = self.store.limit();
-        let opened = spawn_blocking(move || continuous::open_files(&path, &store, limit)).await;
-        opened.map_err(|error| FormatError::Read(error.into()))?
+        read_blocking(move || continuous::open_files(&path, &store, limit)).await
+    }
+
+    /// Gives the store the events and snapshots of `paths` back, as `beamlink events restore` does.
+    /// Each path is an export, or a file or the directory of a continuous backup.
+    ///
+    /// It checks the files, [protects](Backup::protect_exesdb) the nodes, and [waits](Backup::wait)
+    /// for the store. The longest history of each stream then gets its name, and each other event
+    /// goes to `STREAM.conflict-N`. After an error or a cancellation, run it again.
+    ///
+    /// ```no_run
+    /// # use beamlink::eventstore::{BackupError, Store};
+    /// # async fn example(store: Store) -> Result<(), BackupError> {
+    /// let paths = ["/var/backups/ex_esdb"];
+    /// let plan = match store.backup().restore(paths).await {
+    ///     Err(BackupError::NeedsReplace(plan)) if plan.moved_events < 100 => {
+    ///         store.backup().replace(true).restore(paths).await?
+    ///     }
+    ///     result => result?,
+    /// };
+    /// println!("rebuild the projections of {:?}", plan.rebuild);
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// Changes no record if it fails with [`BackupError::File`], [`BackupError::Directory`],
+    /// [`BackupError::NoFiles`], [`BackupError::NotReady`] or [`BackupError::NeedsReplace`]. Fails
+    /// with [`BackupError::Unfinished`] if the store has changed meanwhile, and with
+    /// [`BackupError::Store`] if no leader answers in time.
+    pub async fn restore(
+        self,
+        paths: impl IntoIterator<Item: AsRef<Path>>,
+    ) -> Result<RestorePlan, BackupError> {
+        let paths = Vec::from_iter(paths.into_iter().map(|path| path.as_ref().to_owned()));
+        let (name, limit) = (self.store.name().to_owned(), self.store.limit());
+        let files = read_blocking(move || restore::read_files(&paths, &name, limit)).await?;
+        let report = |stage| match (&self.stage, stage) {
+            (Some(report), stage) => report(stage),
+            (None, stage @ RestoreStage::Protected(_)) => crate::log!(warn, "{stage}"),
+            (None, stage) => crate::log!(info, "{stage}"),
+        };
+        Box::pin(self.wait.run(self.store, &report)).await?;
+        restore::restore(self.store, files, self.replace, report, &self.progress).await
+    }
+
+    /// Sets how long [`Backup::restore`] waits until the store has one writable side, no node is
+    /// starting, and no stream has grown for 10 s. The default is 120 s.
+    pub fn wait(mut self, limit: Duration) -> Backup<'a> {
+        self.wait.limit = limit;
+        self
+    }
+
+    /// Lets [`Backup::restore`] write to a store of one member that would join others. By default
+    /// it waits for a second one, because such a node deletes its events when it meets another.
+    pub fn alone(mut self, alone: bool) -> Backup<'a> {
+        self.wait.is_alone = alone;
+        self
+    }
+
+    /// Sets whether [`Backup::restore`] protects the nodes from ExESDB's defect, as a guest does.
+    /// It does by default, and the protection lasts until a node restarts.
+    pub fn protect_exesdb(mut self, protect: bool) -> Backup<'a> {
+        self.wait.protects = protect;
+        self
+    }
+
+    /// Calls `report` when [`Backup::restore`] begins something new. By default, that is logged.
+    pub fn on_stage(self, report: impl Fn(RestoreStage) + Send + Sync + 'a) -> Backup<'a> {
+        Backup {
+            stage: Some(Box::new(report)),
+            ..self
+        }
     }
 
     /// Reads an export from `input`, and stores the events and snapshots that the store lacks as
@@ -359,9 +440,7 @@ impl<'a> Backup<'a> {
     /// during the import.
     pub async fn import(self, input: impl Read + Send + 'static) -> Result<Imported, BackupError> {
         let progress = |done| (self.progress)(done, None);
-        let (imported, conflicts) =
-            import::import(self.store, input, Some, Missing::Create, progress).await?;
-        conflicts.check().map(|()| imported)
+        import::import(self.store, input, progress).await
     }
 
     /// Checks the whole of a regular file, and then imports it. That may be an export, or a file of
@@ -375,35 +454,46 @@ impl<'a> Backup<'a> {
             return self.import(file).await;
         }
         let limit = self.store.limit();
-        let checked = spawn_blocking(move || {
+        if self.keep_both {
+            let file = read_blocking(move || SavedFile::read(PathBuf::new(), file, limit)).await?;
+            return restore::keep_both(self.store, file, &self.progress).await;
+        }
+        let checked = read_blocking(move || {
             let input = Input::open(file, limit)?;
             input.check(limit).map(|counts| (input, counts))
         });
-        let checked = checked.await;
-        let (input, counts) = checked.map_err(|error| FormatError::Read(error.into()))??;
+        let (input, counts) = checked.await?;
         let progress = |done| (self.progress)(done, Some(counts.records()));
-        if self.keep_both {
-            return copies::import(self.store, &input, Missing::Create, progress).await;
-        }
-        let (imported, conflicts) =
-            import::import(self.store, input.read()?, Some, Missing::Create, progress).await?;
-        conflicts.check().map(|()| imported)
+        import::import(self.store, input.read()?, progress).await
     }
 
-    /// Returns how many events and snapshots of a regular file the store lacks. It changes
-    /// nothing. A record counts as present if it is in its own stream, or in a
-    /// [copy](Backup::keep_both) of that stream.
+    /// Returns what the store lacks of a regular file. It changes nothing. A record counts as
+    /// present if it is in its own stream, or in a [conflict stream](Backup::keep_both) of that.
+    ///
+    /// ```no_run
+    /// # use beamlink::eventstore::Store;
+    /// # async fn example(store: Store) -> Result<(), Box<dyn std::error::Error>> {
+    /// let compared = store.backup().compare(std::fs::File::open("reg_gh.events")?).await?;
+    /// println!("{} records are missing from {:?}", compared.missing, compared.streams);
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// Fails if the file is neither a complete export nor an intact file of a continuous backup, or
     /// if no leader answers in time.
-    pub async fn count_missing(self, file: File) -> Result<u64, BackupError> {
-        let progress = |done| (self.progress)(done, None);
+    pub async fn compare(self, file: File) -> Result<Compared, BackupError> {
         let limit = self.store.limit();
-        let input = spawn_blocking(move || Input::open(file, limit)).await;
-        let input = input.map_err(|error| FormatError::Read(error.into()))??;
-        let missing = copies::import(self.store, &input, Missing::Count, progress).await?;
-        Ok(missing.stored_events + missing.stored_snapshots)
+        let file = read_blocking(move || SavedFile::read(PathBuf::new(), file, limit)).await?;
+        restore::compare(self.store, file, &self.progress).await
+    }
+
+    /// Returns only the number of records that [`Backup::compare`] misses.
+    ///
+    /// # Errors
+    /// Fails as [`Backup::compare`] does.
+    pub async fn count_missing(self, file: File) -> Result<u64, BackupError> {
+        Ok(self.compare(file).await?.missing)
     }
 }
 
@@ -415,6 +505,7 @@ impl fmt::Debug for Backup<'_> {
             .field("fail_on_loss", &self.fail_on_loss)
             .field("replica", &self.replica)
             .field("keep_both", &self.keep_both)
+            .field("wait", &self.wait)
             .finish_non_exhaustive()
     }
 }

@@ -1,16 +1,18 @@
-//! Lists, reads and creates records in khepri, by scripts that the leader's node evaluates.
+//! Lists, reads and writes records in khepri, by scripts that the leader's node evaluates.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 
 use super::error::BackupError;
 use super::format::{Key, Record, integer};
+use super::paths::{self, Swap, path};
 use crate::eventstore::error::StoreError;
 use crate::eventstore::exesdb::Replica;
 use crate::eventstore::fetch::{Limit, excess};
-use crate::eventstore::link::tagged;
+use crate::eventstore::link::{millis, tagged};
 use crate::eventstore::records::utf8;
 use crate::eventstore::store::Store;
 use crate::otp::erpc::Script;
@@ -31,23 +33,58 @@ pub(super) struct Listing {
     pub(super) epoch: i64,
 }
 
-/// What an import does with a record that the store lacks.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Missing {
-    Create,
-    /// Count the record as created, but write nothing.
-    Count,
-}
-
-/// The result of [`restore`].
+/// The result of [`Records::create`].
 #[derive(Default)]
-pub(super) struct Restored {
+pub(super) struct Created {
     /// The number of records that did not exist before.
-    pub(super) created: u64,
+    pub(super) count: u64,
     /// Whether a request that was repeated may have created more.
     pub(super) is_lower_bound: bool,
-    /// The record at which the request stopped, because the store has another one in its place.
-    pub(super) differs: Option<Key>,
+    /// The index of each record that the store does not have afterwards, in ascending order.
+    pub(super) left: Vec<(usize, Obstacle)>,
+}
+
+/// Why a record was not created.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Obstacle {
+    /// The store has another record in its place.
+    Differs,
+    /// The store does not have the event before it.
+    Missing,
+}
+
+/// What an import or a restore asks of a store. Tests replace it by a model. Repeating a request
+/// does no harm.
+pub(super) trait Records {
+    fn limit(&self) -> Limit;
+
+    async fn list(&self) -> Result<Listing, StoreError>;
+
+    /// Returns the values of the first keys, and at least one.
+    async fn fetch(&self, keys: &[Key]) -> Result<Vec<Option<Term>>, StoreError>;
+
+    /// Returns a number for each key that changes when its record is replaced.
+    async fn revisions(&self, keys: &[Key]) -> Result<Vec<u64>, StoreError>;
+
+    /// Creates in one Raft command the records that do not exist. They are either events or
+    /// snapshots. It creates no event of a stream after one that differs or is missing.
+    async fn create(&self, records: &[Record]) -> Result<Created, StoreError>;
+
+    /// Creates `copies` and writes `swaps` in one Raft command. Returns `false`, and changes
+    /// nothing, unless the stream of the swaps still has `length` events and all their old ones.
+    async fn replace(
+        &self,
+        copies: &[Record],
+        swaps: &[Swap],
+        length: u64,
+    ) -> Result<bool, StoreError>;
+
+    /// Deletes those of the snapshots that still have these revisions.
+    async fn delete(&self, snapshots: &[(Key, u64)]) -> Result<(), StoreError>;
+
+    /// Lets the members drop their Raft logs, if they can.
+    async fn compact(&self);
 }
 
 pub(super) async fn list(leader: Replica) -> Result<Listing, StoreError> {
@@ -61,7 +98,7 @@ pub(super) async fn list(leader: Replica) -> Result<Listing, StoreError> {
             stream: stream.clone(),
             version: utf8(version)?.parse().ok()?,
         };
-        (path(&key, stream.clone()) == *entry).then_some(key)
+        (path(&key) == *entry).then_some(key)
     };
     let limit = Limit::of(&leader.link);
     let script = Script::new(include_bytes!("list.etf"))
@@ -96,7 +133,7 @@ pub(super) async fn list(leader: Replica) -> Result<Listing, StoreError> {
 
 /// Returns the values of the first keys: at least one, and as many as fit into a page.
 pub(super) async fn fetch(leader: Replica, keys: &[Key]) -> Result<Vec<Option<Term>>, StoreError> {
-    let paths = keys.iter().map(|key| path(key, key.stream.clone()));
+    let paths = keys.iter().map(path);
     let answers = leader
         .fetch(paths.collect(), || keys[0].to_string())
         .await?;
@@ -116,79 +153,123 @@ fn is_not_found(answer: &Term) -> bool {
 
 /// Checks that the store still has `record`. A store that was reset does not, even if it has
 /// grown again.
-pub(super) async fn confirm(store: &Store, record: &Record) -> Result<(), BackupError> {
-    let keys = std::slice::from_ref(&record.key);
-    match &store.on_leader(|leader| fetch(leader, keys)).await?[..] {
-        [Some(value)] if *value == record.value => Ok(()),
-        _ => Err(BackupError::Reset(record.key.to_string())),
+pub(super) async fn confirm(store: &impl Records, record: &Record) -> Result<(), BackupError> {
+    match has(store, record).await? {
+        true => Ok(()),
+        false => Err(BackupError::Reset(record.key.to_string())),
     }
 }
 
-/// Creates the records that do not exist, in their order. Repeating the request does no harm.
-pub(super) async fn restore(
-    store: &Store,
-    records: &[Record],
-    missing: Missing,
-) -> Result<Restored, BackupError> {
-    let entries = records.iter().map(|Record { key, value }| {
-        let plain = path(key, key.stream.clone());
-        Term::tuple([plain, path(key, without_gap(key)), value.clone()])
-    });
-    let script = Script::new(include_bytes!("restore.etf")).bind("Records", Term::list(entries));
-    let script = script.bind("Writes", missing == Missing::Create);
-    let (script, is_sent) = (&script, &AtomicBool::new(false));
-    let request = store.on_leader(|leader| async move {
-        let is_repeated = is_sent.swap(true, Ordering::Relaxed);
-        Ok((leader.evaluate(script.clone()).await?, is_repeated))
-    });
-    let ((outcome, done, created, raced), is_repeated): ((_, usize, u64, bool), _) =
-        request.await?;
-    let differs = match (outcome, records.get(done)) {
-        (Outcome::Differs, Some(next)) => Some(next.key.clone()),
-        (Outcome::Refused, Some(next)) => {
-            return Err(BackupError::Reset(format!("the event before {}", next.key)));
+async fn has(store: &impl Records, record: &Record) -> Result<bool, StoreError> {
+    let values = store.fetch(std::slice::from_ref(&record.key)).await?;
+    Ok(matches!(&values[..], [Some(value)] if *value == record.value))
+}
+
+impl Store {
+    /// Runs a script on the leader. Also returns whether it was sent more than once.
+    async fn write<T: DeserializeOwned>(&self, script: Script) -> Result<(T, bool), StoreError> {
+        let (script, is_sent) = (&script, &AtomicBool::new(false));
+        let request = self.on_leader(|leader| async move {
+            self.shared.locator.check_writing(&leader.node)?;
+            let is_repeated = is_sent.swap(true, Ordering::Relaxed);
+            Ok((leader.evaluate(script.clone()).await?, is_repeated))
+        });
+        let answer = request.await?;
+        self.wait_for_triggers().await;
+        Ok(answer)
+    }
+
+    /// Waits until khepri has run the triggers of the last request, so that their queue stays
+    /// short. It gives up silently, because the writes of others can keep that queue long.
+    async fn wait_for_triggers(&self) {
+        let Some(leader) = self.shared.locator.last_leader() else {
+            return;
+        };
+        let (function, limit) = (("sys", "statistics"), self.timeout / 2);
+        let [handler, get] = ["khepri_event_handler", "get"].map(Term::atom);
+        let arguments = vec![handler, get, millis(limit)];
+        let _ = leader
+            .link
+            .rpc(&leader.node, function, arguments, limit)
+            .await;
+    }
+}
+
+impl Records for Store {
+    fn limit(&self) -> Limit {
+        Limit::of(&self.shared.locator.link)
+    }
+
+    async fn list(&self) -> Result<Listing, StoreError> {
+        self.on_leader(list).await
+    }
+
+    async fn fetch(&self, keys: &[Key]) -> Result<Vec<Option<Term>>, StoreError> {
+        self.on_leader(|leader| fetch(leader, keys)).await
+    }
+
+    async fn revisions(&self, keys: &[Key]) -> Result<Vec<u64>, StoreError> {
+        let script = Script::new(include_bytes!("revisions.etf"));
+        let script = &script.bind("Paths", Term::list(keys.iter().map(path)));
+        let request = |leader: Replica| async move { leader.evaluate(script.clone()).await };
+        self.on_leader(request).await
+    }
+
+    async fn create(&self, records: &[Record]) -> Result<Created, StoreError> {
+        let plain = records.iter().map(|record| path(&record.key));
+        let script = Script::new(include_bytes!("create.etf"))
+            .bind("Paths", Term::list(plain))
+            .bind("Patterns", Term::list(paths::creations(records)))
+            .bind("Values", values(records));
+        let ((count, raced, left), is_repeated): ((u64, bool, Vec<_>), _) =
+            self.write(script).await?;
+        let has_existed = count + (left.len() as u64) < records.len() as u64;
+        Ok(Created {
+            count,
+            is_lower_bound: raced || is_repeated && has_existed,
+            left,
+        })
+    }
+
+    async fn replace(
+        &self,
+        copies: &[Record],
+        swaps: &[Swap],
+        length: u64,
+    ) -> Result<bool, StoreError> {
+        let new = || swaps.iter().map(|swap| &swap.new);
+        let script = Script::new(include_bytes!("replace.etf"))
+            .bind(
+                "Patterns",
+                Term::list(paths::replacement(copies, swaps, length)),
+            )
+            .bind("Values", values(copies.iter().chain(new())));
+        match (self.write(script).await?, new().next_back()) {
+            // Look at the stream after a repeated request, whose first attempt may have succeeded.
+            ((false, true), Some(last)) => has(self, last).await,
+            ((is_replaced, _), _) => Ok(is_replaced),
         }
-        (Outcome::Ok, _) | (_, None) => None,
-    };
-    let is_lower_bound = raced || is_repeated && created < done as u64;
-    Ok(Restored {
-        created,
-        is_lower_bound,
-        differs,
-    })
-}
-
-/// Why `restore.erl` has stopped.
-#[derive(Deserialize)]
-#[serde(rename_all = "snake_case")]
-enum Outcome {
-    Ok,
-    Differs,
-    Refused,
-}
-
-/// Returns the name of the stream, with the condition that it ends directly before this event.
-/// khepri checks the condition in the same Raft command that creates the event.
-fn without_gap(key: &Key) -> Term {
-    if key.source.is_some() || key.version == 0 {
-        return key.stream.clone();
     }
-    let length = Term::tuple([Term::atom("if_child_list_length"), integer(key.version)]);
-    let conditions = Term::list([key.stream.clone(), length]);
-    Term::tuple([Term::atom("if_all"), conditions])
-}
 
-fn path(key: &Key, stream: Term) -> Term {
-    let version = key.version;
-    match key.source.clone() {
-        None => Term::list([
-            Term::atom("streams"),
-            stream,
-            format!("{version:06}").into(),
-        ]),
-        Some(source) => {
-            let version = format!("{version:010}").into();
-            Term::list([Term::atom("snapshots"), source, stream, version])
+    async fn delete(&self, snapshots: &[(Key, u64)]) -> Result<(), StoreError> {
+        let snapshots = snapshots.iter();
+        let patterns = snapshots.map(|(key, revision)| paths::unchanged(key, *revision));
+        let script = Script::new(include_bytes!("delete.etf"));
+        let script = script.bind("Patterns", Term::list(patterns));
+        self.write::<bool>(script).await.map(drop)
+    }
+
+    async fn compact(&self) {
+        let absent = format!("beamlink-{:032x}", rand::random::<u128>());
+        let script = Script::new(include_bytes!("compact.etf"));
+        let script = script.bind("Absent", Term::list([absent.into()]));
+        // Try only once, and ignore an error, because all records are stored already.
+        if let Ok(leader) = self.leader().await {
+            let _ = leader.evaluate::<bool>(script).await;
         }
     }
+}
+
+fn values<'a>(records: impl IntoIterator<Item = &'a Record>) -> Term {
+    Term::list(records.into_iter().map(|record| record.value.clone()))
 }

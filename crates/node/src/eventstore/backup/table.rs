@@ -14,12 +14,19 @@ pub(super) struct Table {
     /// The numbers of each stream's events, by version. No stream is empty.
     pub(super) streams: BTreeMap<Term, Vec<u64>>,
     pub(super) snapshots: BTreeMap<Key, u64>,
+    /// The numbers of each stream's events whose place a later record has taken, oldest first.
+    pub(super) superseded: BTreeMap<Term, Vec<u64>>,
 }
 
 impl Table {
     /// Returns the numbers of the events of `stream`.
     pub(super) fn events(&self, stream: &Term) -> &[u64] {
         self.streams.get(stream).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the numbers of the superseded events of `stream`.
+    pub(super) fn superseded(&self, stream: &Term) -> &[u64] {
+        self.superseded.get(stream).map_or(&[], Vec::as_slice)
     }
 
     /// Returns the number of the event at `key`.
@@ -31,18 +38,15 @@ impl Table {
     /// Sets or replaces the number of a record. Returns `false`, and changes nothing, if that would
     /// leave a gap in a stream.
     pub(super) fn insert(&mut self, key: &Key, number: u64) -> bool {
-        if let Some(source) = &key.source {
-            let key = Key {
-                source: Some(detached(source)),
-                stream: detached(&key.stream),
-                version: key.version,
-            };
-            self.snapshots.insert(key, number);
+        if key.source.is_some() {
+            self.snapshots.insert(detached_key(key), number);
             return true;
         }
         match self.streams.get_mut(&key.stream) {
             Some(events) if key.version < events.len() as u64 => {
-                events[key.version as usize] = number;
+                let old = std::mem::replace(&mut events[key.version as usize], number);
+                let superseded = self.superseded.entry(detached(&key.stream)).or_default();
+                superseded.push(old);
             }
             Some(events) if key.version == events.len() as u64 => events.push(number),
             None if key.version == 0 => {
@@ -53,18 +57,23 @@ impl Table {
         true
     }
 
-    /// Adds the next record of a continuous backup, and returns `false` at the end of its file.
-    /// `number` gets the record and its offset.
+    /// Adds the next record of a file, and returns it, or `None` at the end of the file. `number`
+    /// gets the record and its offset.
     pub(super) fn read_next(
         &mut self,
         reader: &mut Reader<impl Read>,
         number: impl Fn(&Record, u64) -> u64,
-    ) -> Result<bool, FormatError> {
+    ) -> Result<Option<Record>, FormatError> {
         let (offset, reason) = (reader.offset, "the event before this one is missing");
-        match reader.next_appended()? {
-            None => Ok(false),
-            Some(record) if self.insert(&record.key, number(&record, offset)) => Ok(true),
-            Some(_) => Err(FormatError::Damaged { offset, reason }),
+        let next = match reader.is_continuous {
+            true => reader.next_appended()?,
+            false => reader.next()?,
+        };
+        match next {
+            Some(record) if !self.insert(&record.key, number(&record, offset)) => {
+                Err(FormatError::Damaged { offset, reason })
+            }
+            next => Ok(next),
         }
     }
 
@@ -78,6 +87,15 @@ impl Table {
                 .sum(),
             snapshots: self.snapshots.len() as u64,
         }
+    }
+}
+
+/// Copies the names in a key, as [`detached`] does.
+pub(super) fn detached_key(key: &Key) -> Key {
+    Key {
+        source: key.source.as_ref().map(detached),
+        stream: detached(&key.stream),
+        version: key.version,
     }
 }
 

@@ -1,32 +1,26 @@
 //! Copies to one file the records that it lacks.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem::take;
 use std::time::Instant;
 
+use bytes::Bytes;
+
+use super::comparison::last_differences;
+use super::correction::{self, fetch_saved};
 use super::files::{Disk, GrowingFile};
-use super::fingerprints::fingerprint;
-use super::leader::Leader;
+use super::leader::{Failure, Leader};
 use super::rereads::{LATER, Moment, Rereads};
-use crate::eventstore::backup::error::BackupError;
-use crate::eventstore::backup::format::{Key, Record};
+use crate::eventstore::backup::conflicts::{family, fingerprint, is_conflict};
+use crate::eventstore::backup::format::{Key, Record, created};
 use crate::eventstore::backup::requests::{Listing, PAGE};
-use crate::eventstore::backup::table::{Table, detached};
+use crate::eventstore::backup::table::{Table, detached, detached_key};
 use crate::eventstore::error::StoreError;
-use crate::eventstore::records::as_map;
 use crate::log;
 use crate::term::Term;
 
 /// The most requests for one file in one round.
 const PAGES: usize = 4;
-
-/// Why copying has stopped.
-#[derive(Debug)]
-pub(super) enum Failure {
-    Store(StoreError),
-    Disk(BackupError),
-    /// The store lacks this event of the file, or has another one in its place.
-    Lost(Key),
-}
 
 /// The length that a stream should reach in the file.
 #[derive(Debug, Default, Clone, Copy)]
@@ -45,9 +39,19 @@ impl Wanted {
 /// A file of the backup, with what it has and what it lacks.
 pub(super) struct Copier {
     pub(super) file: GrowingFile,
-    /// The fingerprint of each event, and the revision of each snapshot that the store still has.
+    /// The fingerprint of each event, and of each snapshot that the store still has.
     pub(super) table: Table,
+    /// The revision that each of these snapshots had when it was read.
+    revisions: BTreeMap<Key, u64>,
     streams: BTreeMap<Term, Wanted>,
+    /// The streams whose last saved event was read in this round.
+    checked: BTreeSet<Term>,
+    /// The streams in which events were superseded in this round.
+    corrected: BTreeSet<Term>,
+    /// The events that the conflict streams of each stream have got in this round.
+    set_aside: BTreeMap<Term, BTreeSet<u64>>,
+    /// The overwritten events of an older file that this one is to keep, encoded, by their places.
+    carried: BTreeMap<Key, Vec<(u64, Bytes)>>,
     /// The snapshots to read, with their revisions.
     snapshots: BTreeMap<Key, u64>,
     rereads: Rereads,
@@ -57,27 +61,31 @@ pub(super) struct Copier {
     pub(super) listed: Option<(Instant, i64)>,
     /// Whether the file has had all records of a listing.
     pub(super) is_complete: bool,
-    /// Whether the store has overwritten an old event that the file keeps, so that only a new file
-    /// can get what is there now.
-    pub(super) has_overwritten: bool,
-    /// Whether a new file must still be begun because of that overwrite.
-    pub(super) needs_successor: bool,
 }
 
 impl Copier {
-    pub(super) fn new(file: GrowingFile) -> Copier {
+    /// Continues `file`, which has the records of `table`.
+    pub(super) fn new(file: GrowingFile, table: Table) -> Copier {
         Copier {
             file,
-            table: Table::default(),
+            table,
+            revisions: BTreeMap::new(),
             streams: BTreeMap::new(),
+            checked: BTreeSet::new(),
+            corrected: BTreeSet::new(),
+            set_aside: BTreeMap::new(),
+            carried: BTreeMap::new(),
             snapshots: BTreeMap::new(),
             rereads: Rereads::default(),
             obstacle: None,
             listed: None,
             is_complete: false,
-            has_overwritten: false,
-            needs_successor: false,
         }
+    }
+
+    /// Returns whether overwritten events of an older file are waiting to be written.
+    pub(super) fn is_carrying(&self) -> bool {
+        !self.carried.is_empty()
     }
 
     /// Returns whether records are waiting to be copied.
@@ -115,14 +123,9 @@ impl Copier {
             if page.is_empty() {
                 return Ok(());
             }
-            let values = match leader.fetch(&page) {
-                // The file's event was not too large, so the store has another one in its place.
-                // Count it as lost.
-                Err(StoreError::TooLarge(_)) => vec![None],
-                values => values.map_err(Failure::Store)?,
-            };
+            let values = fetch_saved(leader, &page)?;
             for (key, value) in page.drain(..values.len()).zip(values) {
-                if value.as_ref().map(fingerprint) != self.table.event(&key) {
+                if value.map(|value| fingerprint(&key, &value)) != self.table.event(&key) {
                     return Err(Failure::Lost(key));
                 }
             }
@@ -132,20 +135,28 @@ impl Copier {
     /// Notes the records of a listing that the file lacks.
     pub(super) fn note_listing(&mut self, listing: &Listing, now: Moment) {
         (self.listed, self.obstacle) = (Some((now.time, listing.epoch)), None);
+        // Forget the lengths of the last listing, which may have been those of another side.
+        self.streams.retain(|stream, wanted| {
+            wanted.listed = 0;
+            wanted.hinted > self.table.events(stream).len() as u64
+        });
         for (stream, length) in &listing.streams {
             if *length > self.table.events(stream).len() as u64 {
                 self.streams.entry(detached(stream)).or_default().listed = *length;
             }
         }
         // Forget the snapshots that were deleted or replaced, so that their successors are read.
-        self.table.snapshots.retain(|key, saved| {
+        let listed = |key: &Key| {
             let found = listing
                 .snapshots
                 .binary_search_by(|(other, _)| other.cmp(key));
-            found.is_ok_and(|at| listing.snapshots[at].1 == *saved)
-        });
+            found.ok().map(|at| listing.snapshots[at].1)
+        };
+        self.table.snapshots.retain(|key, _| listed(key).is_some());
+        self.revisions
+            .retain(|key, saved| listed(key) == Some(*saved));
         let snapshots = listing.snapshots.iter();
-        let lacking = snapshots.filter(|(key, _)| !self.table.snapshots.contains_key(key));
+        let lacking = snapshots.filter(|(key, _)| !self.revisions.contains_key(key));
         self.snapshots = lacking.cloned().collect();
     }
 
@@ -160,7 +171,7 @@ impl Copier {
     /// Notes a write in the Raft log, which may have overwritten an event of the file.
     pub(super) fn note_write(&mut self, key: &Key) {
         match self.table.event(key) {
-            Some(_) => self.rereads.add_suspect(key),
+            Some(_) => self.rereads.add_suspect(key.clone()),
             None => self.note_hint(key),
         }
     }
@@ -170,23 +181,62 @@ impl Copier {
     /// then on.
     pub(super) fn reread_first_events(&mut self) {
         for stream in self.table.streams.keys() {
-            self.rereads.add_suspect(&Key::event(stream, 0));
+            self.rereads.add_suspect(Key::event(stream, 0));
         }
     }
 
-    /// Copies the records of one round, and reads the events again whose time has come.
+    /// Reads again the last event of each stream that differs from an `older` file. A restore may
+    /// have replaced it without extending its stream.
+    pub(super) fn reread_differences(&mut self, older: &Table) {
+        let differences = last_differences(&self.table, older).into_iter();
+        differences.for_each(|key| self.rereads.add_suspect(key));
+    }
+
+    /// Takes over an overwritten event of an older file. It is written once the event that is in its
+    /// place now has been read, because that must follow it in the file.
+    pub(super) fn carry(&mut self, record: &Record) {
+        let (key, hash) = (&record.key, fingerprint(&record.key, &record.value));
+        if let (Some(_), Ok(body)) = (self.table.event(key), record.encode()) {
+            let key = detached_key(key);
+            self.carried
+                .entry(key.clone())
+                .or_default()
+                .push((hash, body));
+            self.rereads.add_suspect(key);
+        }
+    }
+
+    /// Copies the records of one round, and reads the events again whose time has come. Returns
+    /// whether an event was superseded.
     pub(super) fn advance(
         &mut self,
         leader: &mut impl Leader,
         disk: &impl Disk,
         now: Moment,
-    ) -> Result<(), Failure> {
+    ) -> Result<bool, Failure> {
+        self.checked.clear();
         self.rereads.advance(now, PAGES * PAGE);
         for _ in 0..PAGES {
             self.copy_page(leader, disk, now)?;
         }
+        // Read the old place of each event that a restore may have moved. A listing does not show
+        // that the restore has put another event there.
+        for (stream, set_aside) in take(&mut self.set_aside) {
+            let events = (0..).zip(self.table.events(&stream));
+            let moved = events.filter(|(_, hash)| set_aside.contains(hash));
+            moved.for_each(|(version, _)| self.rereads.add_suspect(Key::event(&stream, version)));
+        }
+        // Read the snapshots of a corrected stream again. A restore deletes them, and may create
+        // others that have the same revisions.
+        let corrected = take(&mut self.corrected);
+        if !corrected.is_empty() {
+            let doubtful = self
+                .revisions
+                .extract_if(.., |key, _| corrected.contains(&key.stream));
+            self.snapshots.extend(doubtful);
+        }
         self.is_complete |= self.is_current();
-        Ok(())
+        Ok(!corrected.is_empty())
     }
 
     /// Reads the recent events again now. Without this, an event that was overwritten a moment ago
@@ -214,103 +264,124 @@ impl Copier {
         now: Moment,
     ) -> Result<(), Failure> {
         let events = self.streams.iter().flat_map(|(stream, wanted)| {
-            let versions = self.table.events(stream).len() as u64..wanted.length();
+            // Begin with the last saved event. If a restore has replaced it, the next ones belong to
+            // another history.
+            let saved = self.table.events(stream).len() as u64;
+            let first = saved.saturating_sub((!self.checked.contains(stream)).into());
+            let versions = first..wanted.length();
             versions.map(|version| Key::event(stream, version))
         });
         // The snapshots come after the events, so that none is ahead of its stream in the file.
         let lacking = events.chain(self.snapshots.keys().cloned());
         let mut keys = Vec::from_iter(lacking.take(PAGE));
-        let new = keys.len();
-        keys.extend(self.rereads.due().take(PAGE - new));
+        keys.extend(self.rereads.due().take(PAGE - keys.len()));
         if keys.is_empty() {
             return Ok(());
         }
         let values = match leader.fetch(&keys) {
             Err(StoreError::TooLarge(reason)) => {
                 // Go on with the other streams, because this record would block them for ever.
-                self.rereads.remove(usize::from(new == 0));
+                self.rereads.remove(&keys[0]);
+                self.carried.remove(&keys[0]);
                 self.skip(&keys[0], reason);
                 return Ok(());
             }
             values => values.map_err(Failure::Store)?,
         };
-        let reread = values.len().saturating_sub(new);
         let mut records = keys.into_iter().zip(values);
-        let saved = records.try_for_each(|(key, value)| self.save(key, value, now));
-        self.rereads.remove(reread);
+        let saved = records.try_for_each(|(key, value)| self.save(leader, key, value, now));
         self.file.flush(disk).map_err(Failure::Disk)?;
         saved
     }
 
     /// Adds what the store has at `key` to the file, unless the file has it.
-    fn save(&mut self, key: Key, value: Option<Term>, now: Moment) -> Result<(), Failure> {
-        if key.source.is_some() {
-            // Skip a snapshot that has disappeared, because applications delete snapshots.
-            if let (Some(revision), Some(value)) = (self.snapshots.remove(&key), value) {
-                self.append(&Record { key, value }, revision);
+    fn save(
+        &mut self,
+        leader: &mut impl Leader,
+        key: Key,
+        value: Option<Term>,
+        now: Moment,
+    ) -> Result<(), Failure> {
+        match (key.source.is_some(), self.table.event(&key), value) {
+            (true, _, value) => self.save_snapshot(key, value),
+            (false, Some(_), None) => return Err(Failure::Lost(key)),
+            (false, Some(_), Some(value)) => self.save_again(leader, &Record { key, value })?,
+            (false, None, Some(value)) => self.save_new(&Record { key, value }, now),
+            (false, None, None) => {
+                let wanted = self.streams.remove(&key.stream);
+                if wanted.is_some_and(|wanted| key.version < wanted.listed) {
+                    self.skip(&key, format!("the store lists {key}, but does not have it"));
+                }
             }
-            return Ok(());
         }
-        let known = self.table.event(&key);
-        let Some(value) = value else {
-            if known.is_some() {
-                return Err(Failure::Lost(key));
-            }
-            let wanted = self.streams.remove(&key.stream);
-            if wanted.is_some_and(|wanted| key.version < wanted.listed) {
-                self.skip(&key, format!("the store lists {key}, but does not have it"));
-            }
-            return Ok(());
+        Ok(())
+    }
+
+    fn save_snapshot(&mut self, key: Key, value: Option<Term>) {
+        // Skip a snapshot that has disappeared, because applications delete snapshots.
+        let (Some(revision), Some(value)) = (self.snapshots.remove(&key), value) else {
+            return;
         };
-        let (hash, length) = (fingerprint(&value), self.table.events(&key.stream).len());
-        if known == Some(hash) || key.version > length as u64 {
-            return Ok(());
+        let (hash, record) = (fingerprint(&key, &value), Record { key, value });
+        if self.table.snapshots.get(&record.key) == Some(&hash) || self.append(&record, hash) {
+            self.revisions.insert(detached_key(&record.key), revision);
         }
-        // Replace only a recent event, which has lost a race between two writers. An older one is
-        // part of the history, so this file is kept, and a new one gets what the store has now.
-        if known.is_some() && !self.rereads.is_recent(&key) {
-            if key.version > 0 {
-                return Err(Failure::Lost(key));
-            }
-            // Go on copying if the overwritten event is the first of its stream. A booting node
-            // overwrites such events in a store that is otherwise intact, and new events must not
-            // wait until a new file is complete.
-            let path = self.file.path.display();
-            log!(
-                warn,
-                "ExESDB has overwritten {key}; {path} keeps the old event"
-            );
-            (self.has_overwritten, self.needs_successor) = (true, true);
-            return Ok(());
+    }
+
+    fn save_new(&mut self, record: &Record, now: Moment) {
+        let Record { key, value } = record;
+        let is_next = key.version == self.table.events(&key.stream).len() as u64;
+        let hash = fingerprint(key, value);
+        if !is_next || !self.append(record, hash) {
+            return;
         }
-        let is_recent = self.is_recent(&value, now);
-        let record = Record { key, value };
-        if !self.append(&record, hash) {
-            return Ok(());
+        if self.is_recent(value, now) {
+            self.rereads.add(key, now);
         }
-        let key = record.key;
-        if known.is_some() {
-            let path = self.file.path.display();
-            log!(
-                warn,
-                "ExESDB has overwritten {key}; {path} now has the new event"
-            );
-            return Ok(());
-        }
-        if is_recent {
-            self.rereads.add(&key, now);
+        if is_conflict(&key.stream) {
+            let stream = Term::Binary(family(&key.stream).to_vec().into());
+            self.set_aside.entry(stream).or_default().insert(hash);
         }
         let wanted = self.streams.get(&key.stream);
         if wanted.is_some_and(|wanted| wanted.length() <= key.version + 1) {
             self.streams.remove(&key.stream);
+        } else {
+            self.checked.insert(key.stream.clone());
         }
+    }
+
+    /// Handles an event at a place that the file has. If it is another one, the file gets it, too,
+    /// and keeps the superseded one.
+    fn save_again(&mut self, leader: &mut impl Leader, record: &Record) -> Result<(), Failure> {
+        let (key, hash) = (&record.key, fingerprint(&record.key, &record.value));
+        let (saved, mut writes) = (self.table.events(&key.stream), Vec::new());
+        if self.table.event(key) != Some(hash) {
+            writes.extend(correction::read(leader, saved, record)?);
+            let path = self.file.path.display();
+            log!(info, "{key} was overwritten; {path} keeps both events");
+        }
+        if key.version + 1 == saved.len() as u64 {
+            self.checked.insert(key.stream.clone());
+        }
+        // Write the present event again after the carried ones, because the last record wins.
+        if let Some(carried) = self.carried.remove(key)
+            && let Ok(body) = record.encode()
+        {
+            let records = carried.into_iter().chain([(hash, body)]);
+            writes.extend(records.map(|record| (key.version, record)));
+        }
+        for (version, (hash, body)) in writes {
+            self.file.add(&body);
+            self.table.insert(&Key::event(&key.stream, version), hash);
+            self.corrected.insert(key.stream.clone());
+        }
+        self.rereads.remove(key);
         Ok(())
     }
 
     /// Returns whether `event` was created at most [`LATER`] ago, by the leader's clock.
     fn is_recent(&self, event: &Term, now: Moment) -> bool {
-        let created = as_map(event).and_then(|event| event.get_atom("created_epoch")?.as_int());
-        created
+        created(event)
             .zip(self.listed)
             .is_some_and(|(created, (time, epoch))| {
                 let since_listing = now.time.saturating_duration_since(time).as_micros() as i128;
@@ -319,9 +390,12 @@ impl Copier {
     }
 
     /// Adds a record to the file and to the table. Returns `false` if it is too large.
-    fn append(&mut self, record: &Record, number: u64) -> bool {
-        match self.file.add(record) {
-            Ok(()) => self.table.insert(&record.key, number),
+    fn append(&mut self, record: &Record, hash: u64) -> bool {
+        match record.encode() {
+            Ok(body) => {
+                self.file.add(&body);
+                self.table.insert(&record.key, hash)
+            }
             Err(error) => {
                 self.skip(&record.key, error.to_string());
                 false

@@ -3,15 +3,18 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::fs::{self, DirBuilder, File, Metadata, OpenOptions};
-use std::io::{self, ErrorKind, Seek as _};
+use std::io::{self, BufReader, ErrorKind, Seek as _};
 use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
+use crate::eventstore::backup::conflicts::fingerprint;
 use crate::eventstore::backup::error::BackupError;
-use crate::eventstore::backup::format::{Encoder, FormatError, HEADER, Record};
+use crate::eventstore::backup::format::{Encoder, FormatError, HEADER, Reader, Record};
 use crate::eventstore::backup::input::Input;
+use crate::eventstore::backup::table::Table;
 use crate::eventstore::fetch::Limit;
 
 /// The extension of a file with records.
@@ -33,6 +36,11 @@ pub(super) trait Disk {
     fn write(&self, file: &File, bytes: &[u8], offset: u64) -> io::Result<()> {
         file.write_all_at(bytes, offset)?;
         file.sync_data()
+    }
+
+    /// Returns how long ago `file` was created; `None` if the file system does not tell.
+    fn age(&self, file: &File) -> Option<Duration> {
+        file.metadata().ok()?.created().ok()?.elapsed().ok()
     }
 }
 
@@ -125,6 +133,26 @@ impl StoreDirectory {
         })
     }
 
+    /// Opens the largest intact file that has no mark, and returns it with its fingerprints.
+    pub(super) fn reopen(
+        &mut self,
+        disk: &impl Disk,
+        limit: Limit,
+    ) -> Result<Option<(GrowingFile, Table)>, BackupError> {
+        disk.lock()?;
+        let unmarked = &self.numbers(EVENTS)? - &self.numbers(LOST)?;
+        let sizes = unmarked.into_iter().filter_map(|number| {
+            let metadata = fs::symlink_metadata(self.file(number, EVENTS)).ok()?;
+            metadata.is_file().then(|| (metadata.len(), number))
+        });
+        // Skip a file that cannot be continued. It is then an older one, and the log names it.
+        let mut largest_first = BTreeSet::from_iter(sizes).into_iter().rev();
+        let reopen = |(_, number)| GrowingFile::reopen(number, self.file(number, EVENTS), limit);
+        let reopened = largest_first.find_map(reopen);
+        self.last = reopened.as_ref().map_or(self.last, |(file, _)| file.number);
+        Ok(reopened)
+    }
+
     /// Notes on the disk that the store had lost the events of a file.
     pub(super) fn mark_as_lost(&self, number: u64) -> Result<(), BackupError> {
         let path = self.file(number, LOST);
@@ -169,12 +197,10 @@ impl StoreDirectory {
     }
 }
 
-/// Opens the files of `store`. `path` is `DIR` or `DIR/STORE`. The file with most events comes
-/// first, because an import lets the first file keep the names of its streams.
-pub(in crate::eventstore::backup) fn open_files(
+/// Opens the files of `store` that have records. `path` is `DIR` or `DIR/STORE`.
+pub(in crate::eventstore::backup) fn open_unchecked(
     path: &Path,
     store: &str,
-    limit: Limit,
 ) -> Result<Vec<(PathBuf, File)>, BackupError> {
     let inner = StoreDirectory::new(path, store);
     // Accept only this store's own directory, because an import into another cannot be undone.
@@ -185,20 +211,30 @@ pub(in crate::eventstore::backup) fn open_files(
         true => StoreDirectory::at(path.to_owned()),
         false => inner,
     };
+    match directory.open_all()? {
+        files if files.is_empty() => Err(BackupError::NoFiles(directory.path)),
+        files => Ok(files),
+    }
+}
+
+/// Opens and checks those files. The one with most events comes first, because an import lets the
+/// first file keep the names of its streams.
+pub(in crate::eventstore::backup) fn open_files(
+    path: &Path,
+    store: &str,
+    limit: Limit,
+) -> Result<Vec<(PathBuf, File)>, BackupError> {
     let count = |mut file: &File| -> Result<u64, FormatError> {
         let counts = Input::open(file.try_clone()?, limit)?.check(limit)?;
         file.rewind()?;
         Ok(counts.events)
     };
     let mut files = Vec::new();
-    for (path, file) in directory.open_all()? {
+    for (path, file) in open_unchecked(path, store)? {
         match count(&file) {
             Ok(events) => files.push((events, (path, file))),
             Err(source) => return Err(BackupError::File { path, source }),
         }
-    }
-    if files.is_empty() {
-        return Err(BackupError::NoFiles(directory.path));
     }
     files.sort_by_key(|(events, _)| Reverse(*events));
     Ok(files.into_iter().map(|(_, file)| file).collect())
@@ -216,9 +252,41 @@ pub(super) struct GrowingFile {
 }
 
 impl GrowingFile {
-    /// Adds a record, which the next [`GrowingFile::flush`] writes.
-    pub(super) fn add(&mut self, record: &Record) -> Result<(), FormatError> {
-        self.encoder.add(record)
+    /// Reads a file of a continuous backup, and cuts off a torn last record.
+    fn reopen(number: u64, path: PathBuf, limit: Limit) -> Option<(GrowingFile, Table)> {
+        let file = private().read(true).open(&path).ok()?;
+        let reader = Reader::of_any_version(BufReader::new(&file), limit).ok();
+        let (mut reader, mut table) = (
+            reader.filter(|reader| reader.is_continuous)?,
+            Table::default(),
+        );
+        let (length, encoder) = loop {
+            let intact = (reader.offset, reader.encoder());
+            let hash = |Record { key, value }: &Record, _| fingerprint(key, value);
+            if table.read_next(&mut reader, hash).ok()?.is_none() {
+                break intact;
+            }
+        };
+        file.set_len(length).and_then(|()| file.sync_data()).ok()?;
+        let file = GrowingFile {
+            number,
+            path,
+            file,
+            length,
+            encoder,
+            unwritten: Vec::new(),
+        };
+        Some((file, table))
+    }
+
+    /// Returns how long ago the file was begun, if that is known.
+    pub(super) fn age(&self, disk: &impl Disk) -> Option<Duration> {
+        disk.age(&self.file)
+    }
+
+    /// Adds an encoded record, which the next [`GrowingFile::flush`] writes.
+    pub(super) fn add(&mut self, body: &[u8]) {
+        self.encoder.frame(body);
     }
 
     /// Writes and syncs the new records. After an error, the next call writes the same bytes to the

@@ -7,13 +7,14 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
-use super::copier::{Copier, Failure};
+use super::copier::Copier;
 use super::files::{Disk, StoreDirectory};
-use super::leader::{Leader, Logged, Revision};
-use super::older::OlderFiles;
+use super::leader::{Failure, Leader, Logged, Revision};
+use super::older::{Lacking, OlderFiles};
 use super::rereads::Moment;
 use crate::eventstore::backup::error::BackupError;
 use crate::eventstore::backup::format::Key;
+use crate::eventstore::backup::table::Table;
 use crate::eventstore::error::StoreError;
 use crate::eventstore::fetch::Limit;
 use crate::log;
@@ -31,6 +32,8 @@ const LONGEST_REST: Duration = Duration::from_secs(30);
 pub(super) struct Follower<D> {
     disk: D,
     directory: StoreDirectory,
+    /// The limit for reading a file to continue. It is `None` once that was tried.
+    reopening: Option<Limit>,
     current: Option<Copier>,
     daily: Option<Copier>,
     /// When to begin the next daily file.
@@ -61,6 +64,7 @@ impl<D: Disk> Follower<D> {
         Follower {
             disk,
             directory,
+            reopening: Some(limit),
             current: None,
             daily: None,
             daily_at: now + DAY,
@@ -77,11 +81,16 @@ impl<D: Disk> Follower<D> {
         }
     }
 
-    /// Returns the number of saved events that the store lacks; `None` if that is unknown.
-    pub(super) fn missing(&self) -> Option<u64> {
-        let has_overwritten = |current: &Copier| current.has_overwritten;
-        let is_known = self.is_compared && !self.current.as_ref().is_some_and(has_overwritten);
-        self.older.missing.filter(|count| *count > 0 || is_known)
+    /// Returns the saved events that the store lacks. A count of 0 is known only after a round has
+    /// compared the store with a complete file.
+    pub(super) fn lacking(&self) -> Lacking {
+        let is_known = |count: &u64| *count > 0 || self.is_compared;
+        let lacking = &self.older.lacking;
+        Lacking {
+            missing: lacking.missing.filter(is_known),
+            overwritten: lacking.overwritten.filter(is_known),
+            files: lacking.files.clone(),
+        }
     }
 
     /// Returns why a record of the store cannot be saved.
@@ -154,7 +163,7 @@ impl<D: Disk> Follower<D> {
             return Ok(());
         };
         let was_complete = current.is_complete;
-        current.advance(leader, &self.disk, now)?;
+        self.older.is_outdated |= current.advance(leader, &self.disk, now)?;
         if current.is_current() {
             self.saved_at = Some(self.known_at);
         }
@@ -226,26 +235,29 @@ impl<D: Disk> Follower<D> {
         is_daily_new || has_changed && self.has_rested(factor, now.time)
     }
 
-    /// Begins a current file if there is none, and the daily one if its time has come or the
-    /// current one needs a successor.
+    /// Begins a current file if there is none, and the daily one if its time has come. At the start,
+    /// it continues a file of an earlier run instead, so that new events do not wait for a copy.
     fn begin_files(&mut self, now: Instant) -> Result<(), BackupError> {
+        if let Some(limit) = self.reopening {
+            if let Some((file, table)) = self.directory.reopen(&self.disk, limit)? {
+                self.daily_at = now + DAY.saturating_sub(file.age(&self.disk).unwrap_or(DAY));
+                self.current = Some(Copier::new(file, table));
+            }
+            self.reopening = None;
+        }
         match &mut self.current {
             None => {
                 let file = self.directory.create(&self.disk)?;
                 (self.listed, self.daily_at) = (None, now + DAY);
-                self.current
-                    .insert(Copier::new(file))
-                    .file
-                    .flush(&self.disk)?;
+                let current = self.current.insert(Copier::new(file, Table::default()));
+                current.file.flush(&self.disk)?;
             }
             Some(current)
-                if current.is_complete
-                    && self.daily.is_none()
-                    && (now >= self.daily_at || current.needs_successor) =>
+                if current.is_complete && self.daily.is_none() && now >= self.daily_at =>
             {
-                (self.daily_at, current.needs_successor) = (now + DAY, false);
+                self.daily_at = now + DAY;
                 match self.directory.create(&self.disk) {
-                    Ok(file) => self.daily = Some(Copier::new(file)),
+                    Ok(file) => self.daily = Some(Copier::new(file, Table::default())),
                     Err(error) => log_no_daily(&error),
                 }
             }
@@ -274,8 +286,12 @@ impl<D: Disk> Follower<D> {
                 self.copiers().for_each(Copier::reread_first_events);
             }
         }
-        self.copiers()
-            .for_each(|copier| copier.note_listing(&listing, now));
+        for copier in self.current.iter_mut().chain(&mut self.daily) {
+            copier.note_listing(&listing, now);
+            self.older
+                .tables()
+                .for_each(|older| copier.reread_differences(older));
+        }
         (self.listed, self.knows_all, self.older.is_outdated) = (Some(now), true, true);
         Ok(())
     }
@@ -320,15 +336,17 @@ impl<D: Disk> Follower<D> {
         let growing = Vec::from_iter(growing.map(|copier| copier.file.number));
         // Go on if a mark cannot be written, because the count of missing events does not need it.
         let refreshed = self.older.refresh(&self.directory, &growing);
-        let is_usable = |current: &&Copier| {
-            current.is_complete && !current.is_behind() && current.file.is_flushed()
+        let is_usable = |current: &&mut Copier| {
+            let is_busy = current.is_behind() || current.is_carrying();
+            current.is_complete && !is_busy && current.file.is_flushed()
         };
-        let Some(current) = self.current.as_ref().filter(is_usable) else {
+        let Some(current) = self.current.as_mut().filter(is_usable) else {
             return refreshed.map(|()| false);
         };
         let has_read = self.older.read_step(&self.directory);
-        self.older.compare(&current.table, now);
+        self.older.compare(&self.directory, &current.table, now);
         self.older.remove_finished(&self.directory, current, now)?;
+        let has_read = has_read || self.older.carry_step(&self.directory, current);
         refreshed.map(|()| has_read)
     }
 }

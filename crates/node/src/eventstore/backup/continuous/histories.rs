@@ -2,6 +2,8 @@
 
 mod generated;
 mod model;
+mod records;
+mod restores;
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -100,21 +102,46 @@ impl World {
 
     /// Returns the records of each file that `import DIR` takes, in its order.
     fn files(&self) -> Vec<Vec<Record>> {
+        self.open_files().into_iter().map(records).collect()
+    }
+
+    fn open_files(&self) -> Vec<File> {
         match open_files(self.parent.path(), "s", Limit::NONE) {
             Err(BackupError::NoFiles(_)) => Vec::new(),
-            files => Vec::from_iter(files.unwrap().into_iter().map(|(_, file)| records(file))),
+            files => Vec::from_iter(files.unwrap().into_iter().map(|(_, file)| file)),
         }
     }
 
-    /// Returns the ids of the events in those files.
+    /// Returns the ids of the events in those files, also of the superseded ones.
     fn saved(&self) -> BTreeSet<i64> {
-        ids(self.files().iter().flatten())
+        self.open_files()
+            .into_iter()
+            .flat_map(restores::all_ids)
+            .collect()
     }
 
+    /// Runs `restore DIR --replace`.
     fn restore(&mut self) {
-        for records in self.files() {
-            self.cluster.import(&records);
+        match self.restore_with(&[self.parent.path().to_owned()], true, &mut |_| true) {
+            Err(BackupError::NoFiles(_)) => {}
+            result => drop(result.unwrap()),
         }
+    }
+
+    /// Runs `import DIR --keep-both`.
+    fn import(&mut self) {
+        for file in self.open_files() {
+            self.keep_both(file, &mut |_| true).unwrap();
+        }
+    }
+
+    fn missing(&self) -> Option<u64> {
+        self.follower.lacking().missing
+    }
+
+    /// Returns the numbers of the missing and of the overwritten events.
+    fn lacking(&self) -> [Option<u64>; 2] {
+        [self.missing(), self.follower.lacking().overwritten]
     }
 
     fn age(&self) -> Option<Duration> {
@@ -139,29 +166,48 @@ fn mode(path: &Path) -> u32 {
     path.metadata().unwrap().permissions().mode() & 0o777
 }
 
+/// Each start once copied the whole store again, and new events waited for that.
 #[test]
-fn a_new_start_replaces_the_file_once_its_own_is_complete() {
+fn a_new_start_continues_the_largest_file_after_its_last_whole_record() {
     let mut world = World::with_events(2500);
-    assert_eq!(
-        (mode(&world.path("")), mode(&world.path("000001.events"))),
-        (0o700, 0o600)
-    );
+    world.cluster.snapshot("a");
+    world.settle();
+    let path = world.path("000001.events");
+    assert_eq!((mode(&world.path("")), mode(&path)), (0o700, 0o600));
+    let whole = fs::read(&path).unwrap();
+    fs::write(world.path("000002.events"), &whole[..whole.len() / 2]).unwrap();
+    fs::write(&path, [&whole, &whole[23..60]].concat()).unwrap();
     world.restart();
-    assert!(world.round().unwrap());
-    assert_eq!(
-        (world.names().as_str(), world.age()),
-        ("1.events 2.events", None)
-    );
-    assert_eq!(world.follower.missing(), None);
     world.settle();
     assert_eq!(
-        (world.names().as_str(), world.age()),
-        ("2.events", Some(Duration::ZERO))
+        (fs::read(&path).unwrap(), world.names().as_str()),
+        (whole, "1.events")
     );
+    world.restart();
+    world.cluster.append("b", 1);
+    world.round().unwrap();
     assert_eq!(
-        (world.follower.missing(), world.saved().len()),
-        (Some(0), 2500)
+        (world.age(), world.missing()),
+        (Some(Duration::ZERO), Some(0))
     );
+    assert_eq!(world.saved(), world.cluster.ids());
+}
+
+#[test]
+fn the_daily_copy_is_due_by_the_age_of_the_continued_file() {
+    let hour = Duration::from_secs(3600);
+    for (age, names) in [
+        (Some(22), "1.events"),
+        (Some(23), "2.events"),
+        (None, "2.events"),
+    ] {
+        let mut world = World::with_events(3);
+        world.disk.age.set(age.map(|hours| hours * hour));
+        world.restart();
+        world.settle();
+        world.wait(hour);
+        assert_eq!(world.names(), names);
+    }
 }
 
 #[test]
@@ -211,14 +257,11 @@ fn an_erased_store_is_counted_and_its_file_is_never_deleted() {
     world.cluster.append("a", 7);
     world.settle();
     assert_eq!(world.names(), "1.events 1.lost 2.events");
-    assert_eq!(world.follower.missing(), Some(5));
+    assert_eq!(world.missing(), Some(5));
     world.restore();
     world.settle();
     assert_eq!(world.names(), "2.events restored/1.events");
-    assert_eq!(
-        (world.follower.missing(), world.saved().len()),
-        (Some(0), 12)
-    );
+    assert_eq!((world.missing(), world.saved().len()), (Some(0), 12));
 }
 
 #[test]
@@ -229,7 +272,7 @@ fn a_restart_of_the_backup_does_not_forget_that_a_file_was_lost() {
     world.restart();
     world.restore();
     world.settle();
-    assert_eq!(world.names(), "3.events restored/1.events");
+    assert_eq!(world.names(), "2.events restored/1.events");
 }
 
 #[test]
@@ -239,13 +282,13 @@ fn an_event_in_two_files_is_missed_once_and_a_file_that_is_moved_away_stops_coun
     world.restart();
     world.cluster.erase();
     world.settle();
-    assert_eq!(world.follower.missing(), Some(5));
+    assert_eq!(world.missing(), Some(5));
     for name in ["000001.events", "000007.events"] {
         fs::rename(world.path(name), world.parent.path().join(name)).unwrap();
     }
     world.settle();
     assert_eq!(
-        (world.names().as_str(), world.follower.missing()),
+        (world.names().as_str(), world.missing()),
         ("8.events", Some(0))
     );
 }
@@ -281,9 +324,9 @@ fn only_intact_files_of_the_backup_are_deleted() {
     world.settle();
     assert_eq!(
         world.names(),
-        "1.events 2.events 3.events 4.events 6.events"
+        "1.events 1.events 2.events 3.events 4.events"
     );
-    assert_eq!(world.follower.missing(), None);
+    assert_eq!(world.missing(), None);
     let refused = open_files(world.parent.path(), "s", Limit::NONE).unwrap_err();
     assert!(
         refused
@@ -294,62 +337,47 @@ fn only_intact_files_of_the_backup_are_deleted() {
 }
 
 #[test]
-fn an_overwritten_event_is_replaced_and_does_not_count_as_lost() {
-    for (is_first_copy, seconds) in [(false, 0), (false, 20), (true, 20)] {
-        let mut world = World::with_events(if is_first_copy { 3 } else { 0 });
-        world.cluster.append("a", if is_first_copy { 0 } else { 3 });
-        world.round().unwrap();
-        for _ in 0..4 * seconds {
-            world.round().unwrap();
-        }
-        world.cluster.overwrite("a", 1);
-        world.wait(Duration::from_secs(if seconds == 0 { 0 } else { 10 }));
-        assert_eq!(
-            world.saved(),
-            world.cluster.ids(),
-            "{is_first_copy} {seconds}"
-        );
-        world.wait(DAY);
-        assert_eq!(world.names(), "2.events");
-    }
-}
-
-/// A booting node overwrites the first event of a stream.
-#[test]
-fn an_old_event_that_is_overwritten_stays_saved_and_counts_as_missing() {
-    let others: [fn(&mut World); 3] = [|_| {}, World::restart, |world| world.cluster.elect()];
+fn an_overwritten_event_stays_saved_and_is_not_a_loss() {
+    let others: [fn(&mut World); 4] = [
+        |world| world.cluster.has_log = false,
+        |world| world.wait(Duration::from_secs(60)),
+        World::restart,
+        |world| world.cluster.elect(),
+    ];
     for (case, other) in others.into_iter().enumerate() {
         let mut world = World::with_events(3);
-        world.wait(Duration::from_secs(60));
         other(&mut world);
-        if case == 1 {
-            world.settle();
-        }
-        let before = world.cluster.ids();
         world.cluster.overwrite("a", 0);
+        world.wait(Duration::from_secs(30));
+        let all = &BTreeSet::from([1]) | &world.cluster.ids();
+        for names in ["1.events", "2.events", "3.events"] {
+            assert_eq!(world.lacking(), [Some(0), Some(1)], "case {case}");
+            assert_eq!((world.names().as_str(), &world.saved()), (names, &all));
+            assert_eq!(ids(&world.files()[0]), world.cluster.ids());
+            world.wait(DAY);
+        }
+        let file = world.open_files().remove(0);
+        assert_eq!(world.compare(file).missing, 0);
+        world.import();
         world.settle();
-        assert_eq!(world.follower.missing(), Some(1), "case {case}");
-        assert_eq!(world.saved(), &before | &world.cluster.ids(), "case {case}");
-        world.restore();
-        world.settle();
-        assert_eq!(world.follower.missing(), Some(0), "case {case}");
+        assert_eq!(world.lacking(), [Some(0), Some(0)], "case {case}");
+        assert_eq!(world.cluster.all_ids().len(), 4);
     }
 }
 
-/// New events once waited for a whole new copy, and an erasure meanwhile cost them.
 #[test]
-fn new_events_are_saved_while_an_overwritten_first_event_is_copied() {
-    let mut world = World::with_events(20_000);
-    world.wait(Duration::from_secs(60));
-    world.cluster.overwrite("a", 0);
-    world.round().unwrap();
-    world.cluster.append("a", 1);
-    let newest = world.cluster.ids().pop_last().unwrap();
-    world.round().unwrap();
-    assert_eq!(world.follower.missing(), None);
-    world.cluster.erase();
+fn an_overwrite_that_only_the_daily_copy_finds_is_not_a_loss() {
+    let mut world = World::with_events(3);
+    world.cluster.overwrite("a", 1);
+    world.restart();
     world.settle();
-    assert!(world.saved().contains(&newest));
+    assert_eq!(world.lacking(), [Some(0), Some(0)]);
+    world.wait(DAY);
+    assert_eq!(world.lacking(), [Some(0), Some(1)]);
+    assert_eq!(
+        (world.names().as_str(), world.saved().len()),
+        ("2.events", 4)
+    );
 }
 
 #[test]
@@ -360,12 +388,12 @@ fn a_listing_that_is_too_large_is_not_repeated_at_once_and_nothing_is_known() {
     let before = world.cluster.listings;
     world.settle();
     assert_eq!(
-        (world.cluster.listings - before, world.follower.missing()),
+        (world.cluster.listings - before, world.missing()),
         (1, None)
     );
     world.cluster.is_listing_too_large = false;
     world.wait(Duration::from_secs(30));
-    assert_eq!(world.follower.missing(), Some(0));
+    assert_eq!(world.missing(), Some(0));
 }
 
 #[test]
@@ -393,7 +421,7 @@ fn the_old_file_gets_new_events_until_the_daily_one_is_complete() {
     );
     world.settle();
     assert_eq!(
-        (world.names().as_str(), world.saved()),
+        (world.names().as_str(), ids(&world.files()[0])),
         ("2.events", world.cluster.ids())
     );
 }
@@ -417,7 +445,7 @@ fn without_room_the_daily_file_is_dropped_and_a_full_disk_loses_nothing() {
     world.cluster.erase();
     world.disk.leave_room(1 << 30);
     world.settle();
-    assert_eq!(world.follower.missing(), Some(4503));
+    assert_eq!(world.missing(), Some(4503));
 }
 
 #[test]
@@ -432,10 +460,10 @@ fn snapshots_are_copied_and_replaced_and_a_lost_file_waits_for_them() {
     let events = world.files().remove(0)[..2].to_vec();
     world.cluster.erase();
     world.settle();
-    world.cluster.import(&events);
+    events.iter().for_each(|event| world.cluster.put(event));
     world.settle();
     assert_eq!(world.names(), "1.events 1.lost 2.events");
-    assert_eq!(world.follower.missing(), Some(0));
+    assert_eq!(world.missing(), Some(0));
     world.wait(Duration::from_secs(3600));
     assert_eq!(world.names(), "2.events restored/1.events");
 }

@@ -10,6 +10,8 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
+use crate::NodeName;
+use crate::eventstore::backup::error::BackupError;
 use crate::eventstore::backup::format::{Key, is_name};
 use crate::eventstore::backup::requests::{self, Listing};
 use crate::eventstore::backup::table::detached;
@@ -27,11 +29,21 @@ const COLLECTION: Duration = Duration::from_millis(500);
 /// The pause between two such calls. They overlap, so that no push falls between them.
 const BETWEEN_COLLECTIONS: Duration = Duration::from_millis(350);
 
-/// The most Raft entries that one round looks at. A listing is cheaper than more of them.
+/// The most Raft entries, and writes in them, that one round looks at. A listing is cheaper than
+/// more of them.
 const MOST_ENTRIES: i64 = 4000;
 
 /// The highest version that was pushed for each stream.
 pub(super) type Pushed = BTreeMap<Term, u64>;
+
+/// Why copying has stopped.
+#[derive(Debug)]
+pub(super) enum Failure {
+    Store(StoreError),
+    Disk(BackupError),
+    /// The store lacks this event of the file, or shows another sign of an erasure there.
+    Lost(Key),
+}
 
 /// What some entries of the Raft log have written.
 #[derive(Debug, Default)]
@@ -102,6 +114,11 @@ impl StoreLeader {
         (leader, listener)
     }
 
+    /// Returns the node that was last confirmed as the leader.
+    pub(super) fn node(&self) -> Option<&NodeName> {
+        self.confirmed.as_ref().map(|leader| &leader.node)
+    }
+
     pub(super) fn is_stopped(&self) -> bool {
         self.listens.is_closed()
     }
@@ -164,6 +181,7 @@ impl Leader for StoreLeader {
         }
         let script = Script::new(include_bytes!("logged.etf"));
         let script = script.bind("First", first).bind("Last", last);
+        let script = script.bind("Most", MOST_ENTRIES);
         let request =
             |leader: Replica| async move { leader.evaluate_first::<Vec<Term>>(script).await };
         let Ok(entries) = self.ask(request) else {

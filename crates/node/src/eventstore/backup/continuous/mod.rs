@@ -3,9 +3,10 @@
 //! Each store has a thread of its own (`thread.rs`), so that a disk which hangs stops nothing else.
 //! The thread runs the rounds of a `Follower`.
 
+mod comparison;
 mod copier;
+mod correction;
 mod files;
-mod fingerprints;
 mod follower;
 #[cfg(test)]
 mod histories;
@@ -13,6 +14,7 @@ mod leader;
 mod lock;
 mod older;
 mod rereads;
+mod status;
 mod thread;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,10 +27,11 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-pub(super) use files::open_files;
-pub use thread::BackupStatus;
+pub(super) use files::{open_files, open_unchecked};
+pub use status::BackupStatus;
 
 use super::error::BackupError;
+use super::requests::Records as _;
 use crate::eventstore::error::StoreError;
 use crate::eventstore::store::{LocalNode, Store};
 use crate::lock::Lock as _;
@@ -36,7 +39,7 @@ use crate::{log, on_thread};
 use files::{Disk as _, StoreDirectory};
 use leader::StoreLeader;
 use lock::{DirectoryLock, check_writing};
-use thread::Progress;
+use status::Progress;
 
 /// How long [`BackupDirectory::open`] waits for the disk.
 const OPENING: Duration = Duration::from_secs(5);
@@ -65,6 +68,8 @@ pub struct BackupDirectory {
     lock: DirectoryLock,
     /// The stores that had files when the directory was opened.
     earlier: Vec<String>,
+    /// The flags of the commands in warnings.
+    flags: String,
     stores: Arc<Mutex<BTreeMap<String, Arc<Entry>>>>,
 }
 
@@ -102,8 +107,16 @@ impl BackupDirectory {
         Ok(BackupDirectory {
             lock,
             earlier,
+            flags: String::new(),
             stores: Arc::default(),
         })
+    }
+
+    /// Adds flags to the commands in warnings, as shell words with a space before each.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_command_flags(self, flags: String) -> BackupDirectory {
+        BackupDirectory { flags, ..self }
     }
 
     /// Returns the state of each store's backup, sorted by name. It asks neither a node nor the
@@ -190,9 +203,9 @@ impl BackupDirectory {
             let turn = entry.turn.clone().lock_owned().await;
             let (leader, listener) = StoreLeader::new(&store);
             let (lock, own, name) = (self.lock.clone(), entry.clone(), store.name().to_owned());
-            let limit = store.limit();
+            let (limit, flags) = (store.limit(), self.flags.clone());
             let rounds = on_thread(move || {
-                thread::run(&name, leader, lock, limit, &own.progress);
+                thread::run(&name, leader, lock, limit, &flags, &own.progress);
                 drop(turn);
             });
             tokio::select! {

@@ -1,21 +1,23 @@
 //! Decides what becomes of the files to which the backup no longer appends.
 //!
-//! A file is deleted if the complete current file has all its events under the same names. It is
-//! *lost* if the store has lacked one of them. A lost file is never deleted: it moves to
-//! `restored/` once its events are back. A file that cannot be read stays where it is.
+//! A file is deleted once the complete current file has all its events. Those that were overwritten
+//! are first carried over to it. A file is *lost* if the store has shown a sign of an erasure. A
+//! lost file is never deleted: it moves to `restored/` once its events are back. A file that cannot
+//! be read stays where it is.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, Metadata};
 use std::io::{self, BufReader, ErrorKind};
 use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use super::comparison::{Comparison, overwritten};
 use super::copier::Copier;
 use super::files::{EVENTS, LOST, StoreDirectory};
-use super::fingerprints::{Comparison, fingerprint};
+use crate::eventstore::backup::conflicts::fingerprint;
 use crate::eventstore::backup::error::BackupError;
-use crate::eventstore::backup::format::{FormatError, Reader};
+use crate::eventstore::backup::format::{FormatError, Reader, Record};
 use crate::eventstore::backup::table::Table;
 use crate::eventstore::fetch::Limit;
 use crate::log;
@@ -53,17 +55,75 @@ impl Identity {
     }
 }
 
+/// What the store lacks of the saved events. Each count is `None` while it is unknown.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Lacking {
+    /// The number of events that it has lost.
+    pub(super) missing: Option<u64>,
+    /// The number of events in whose places it has written others.
+    pub(super) overwritten: Option<u64>,
+    /// The files that have the lost events.
+    pub(super) files: Vec<PathBuf>,
+}
+
 enum Reading {
     NotBegun,
     Begun(Box<Reader<BufReader<File>>>),
     Done,
-    /// The table has only the records before the error.
+    /// Only the records before an error were read.
     Failed,
+}
+
+impl Reading {
+    fn is_finished(&self) -> bool {
+        matches!(self, Reading::Done | Reading::Failed)
+    }
+
+    /// Calls `next` for the next records of the file at `path`, until that returns `false`.
+    fn step(
+        &mut self,
+        path: &Path,
+        limit: Limit,
+        mut next: impl FnMut(&mut Reader<BufReader<File>>) -> Result<bool, FormatError>,
+    ) {
+        let mut read = |before| {
+            let mut reader = match before {
+                Reading::Begun(reader) => reader,
+                _ => match Reader::of_any_version(BufReader::new(File::open(path)?), limit) {
+                    Ok(reader) if reader.is_continuous => Box::new(reader),
+                    Ok(_) => Err(io::Error::other("it was not written by `--backup`"))?,
+                    // The backup was stopped before it had written the header.
+                    Err(FormatError::Incomplete { .. }) => return Ok(Reading::Done),
+                    Err(error) => return Err(error),
+                },
+            };
+            let end = reader.offset + STEP.1;
+            for _ in 0..STEP.0 {
+                if !next(&mut reader)? {
+                    return Ok(Reading::Done);
+                }
+                if reader.offset > end {
+                    break;
+                }
+            }
+            Ok(Reading::Begun(reader))
+        };
+        *self = read(std::mem::replace(self, Reading::Failed)).unwrap_or_else(|error| {
+            let path = path.display();
+            log!(
+                warn,
+                "{path}: {error}. The backup keeps the file, and `restore` refuses it"
+            );
+            Reading::Failed
+        });
+    }
 }
 
 struct OlderFile {
     identity: Identity,
     reading: Reading,
+    /// The second reading, which finds the overwritten events that the current file lacks.
+    carrying: Reading,
     /// The fingerprints of the events that were read.
     table: Table,
     is_lost: bool,
@@ -78,42 +138,12 @@ impl OlderFile {
         OlderFile {
             identity,
             reading: Reading::NotBegun,
+            carrying: Reading::Done,
             table: Table::default(),
             is_lost,
             comparison: None,
             back_since: None,
         }
-    }
-
-    fn is_read(&self) -> bool {
-        matches!(self.reading, Reading::Done | Reading::Failed)
-    }
-
-    /// Reads the next records, and returns the state after them.
-    fn read_step(&mut self, path: &Path, limit: Limit) -> Result<Reading, FormatError> {
-        let mut reader = match std::mem::replace(&mut self.reading, Reading::Failed) {
-            Reading::Begun(reader) => reader,
-            _ => match Reader::of_any_version(BufReader::new(File::open(path)?), limit) {
-                Ok(reader) if reader.is_continuous => Box::new(reader),
-                Ok(_) => return Err(io::Error::other("it was not written by `--backup`").into()),
-                // The backup was stopped before it had written the header.
-                Err(FormatError::Incomplete { .. }) => return Ok(Reading::Done),
-                Err(error) => return Err(error),
-            },
-        };
-        let end = reader.offset + STEP.1;
-        for _ in 0..STEP.0 {
-            if !self
-                .table
-                .read_next(&mut reader, |record, _| fingerprint(&record.value))?
-            {
-                return Ok(Reading::Done);
-            }
-            if reader.offset > end {
-                break;
-            }
-        }
-        Ok(Reading::Begun(reader))
     }
 }
 
@@ -123,8 +153,7 @@ pub(super) struct OlderFiles {
     limit: Limit,
     /// Whether a file or the store has changed since the last comparison.
     pub(super) is_outdated: bool,
-    /// The number of saved events that the store lacks; `None` if that is unknown.
-    pub(super) missing: Option<u64>,
+    pub(super) lacking: Lacking,
 }
 
 impl OlderFiles {
@@ -133,8 +162,13 @@ impl OlderFiles {
             files: BTreeMap::new(),
             limit,
             is_outdated: true,
-            missing: None,
+            lacking: Lacking::default(),
         }
+    }
+
+    /// Returns the fingerprints of each file, as far as it was read.
+    pub(super) fn tables(&self) -> impl Iterator<Item = &Table> {
+        self.files.values().map(|file| &file.table)
     }
 
     /// Takes over a file to which the backup has appended until now.
@@ -185,43 +219,84 @@ impl OlderFiles {
 
     /// Reads a part of the first file that is not read yet. Returns `false` if there is none.
     pub(super) fn read_step(&mut self, directory: &StoreDirectory) -> bool {
-        let Some((number, file)) = self.files.iter_mut().find(|(_, file)| !file.is_read()) else {
+        let mut files = self.files.iter_mut();
+        let Some((number, file)) = files.find(|(_, file)| !file.reading.is_finished()) else {
             return false;
         };
+        let hash = |Record { key, value }: &Record, _| fingerprint(key, value);
         let path = directory.file(*number, EVENTS);
-        file.reading = file.read_step(&path, self.limit).unwrap_or_else(|error| {
-            let path = path.display();
-            log!(
-                warn,
-                "{path}: {error}. The backup keeps the file, and `import` refuses it"
-            );
-            Reading::Failed
+        file.reading.step(&path, self.limit, |reader| {
+            Ok(file.table.read_next(reader, hash)?.is_some())
         });
-        self.is_outdated |= file.is_read();
+        self.is_outdated |= file.reading.is_finished();
+        true
+    }
+
+    /// Reads a part of the first file that has overwritten events to carry over, and hands those to
+    /// `current`. Returns `false` if there is no such file.
+    pub(super) fn carry_step(&mut self, directory: &StoreDirectory, current: &mut Copier) -> bool {
+        let mut files = self.files.iter_mut();
+        let Some((number, file)) = files.find(|(_, file)| !file.carrying.is_finished()) else {
+            return false;
+        };
+        let wanted = file
+            .comparison
+            .as_ref()
+            .map(|comparison| &comparison.overwritten);
+        let is_wanted = |Record { key, value }: &Record| {
+            wanted.is_some_and(|wanted| wanted.contains(&fingerprint(key, value)))
+        };
+        let path = directory.file(*number, EVENTS);
+        file.carrying.step(&path, self.limit, |reader| {
+            let record = reader.next_appended()?;
+            record
+                .iter()
+                .filter(|record| is_wanted(record))
+                .for_each(|record| current.carry(record));
+            Ok(record.is_some())
+        });
         true
     }
 
     /// Compares the files that are read with `current`, which must be complete and on the disk.
-    pub(super) fn compare(&mut self, current: &Table, now: Instant) {
+    pub(super) fn compare(&mut self, directory: &StoreDirectory, current: &Table, now: Instant) {
         if !std::mem::take(&mut self.is_outdated) {
             return;
         }
         let (mut counted, mut missing, mut is_known) = (Vec::new(), 0, true);
-        for file in self.files.values_mut() {
+        let (mut overwritten, mut files) = (BTreeSet::from_iter(overwritten(current)), Vec::new());
+        for (number, file) in &mut self.files {
             is_known &= matches!(file.reading, Reading::Done);
-            if !file.is_read() {
+            if !file.reading.is_finished() {
                 continue;
             }
             let comparison = Comparison::of(&file.table, current, &counted);
             // Judge a file without events by its snapshots, because it may have their last copy.
             let lost_snapshots = comparison.lacks_snapshots && file.table.streams.is_empty();
-            file.is_lost |= comparison.differs || lost_snapshots;
-            file.back_since = (comparison.missing == 0).then(|| file.back_since.unwrap_or(now));
-            file.comparison = Some(comparison);
+            file.is_lost |= comparison.shows_loss || lost_snapshots;
+            let is_back = comparison.missing == 0;
+            file.back_since = is_back.then(|| file.back_since.unwrap_or(now));
+            if is_back
+                && !comparison.overwritten.is_empty()
+                && matches!(
+                    (&file.reading, &file.carrying),
+                    (Reading::Done, Reading::Done)
+                )
+            {
+                file.carrying = Reading::NotBegun;
+            }
+            files.extend((!is_back).then(|| directory.file(*number, EVENTS)));
             missing += comparison.newly_missing;
+            overwritten.extend(&comparison.overwritten);
+            file.comparison = Some(comparison);
             counted.push(&file.table);
         }
-        self.missing = (is_known || missing > 0).then_some(missing);
+        let known = |count| (is_known || count > 0).then_some(count);
+        self.lacking = Lacking {
+            missing: known(missing),
+            overwritten: known(overwritten.len() as u64),
+            files,
+        };
     }
 
     /// Deletes or moves the files that the last comparison has found in `current`.
@@ -233,11 +308,12 @@ impl OlderFiles {
     ) -> Result<(), BackupError> {
         let finished = self.files.iter().filter(|(_, file)| {
             let (Reading::Done, Some(comparison), Some(since)) =
-                (&file.reading, file.comparison, file.back_since)
+                (&file.reading, &file.comparison, file.back_since)
             else {
                 return false;
             };
-            !file.is_lost || !comparison.lacks_snapshots || now >= since + WAIT_FOR_SNAPSHOTS
+            let waits = file.is_lost && comparison.lacks_snapshots;
+            comparison.overwritten.is_empty() && (!waits || now >= since + WAIT_FOR_SNAPSHOTS)
         });
         for number in Vec::from_iter(finished.map(|(number, _)| *number)) {
             let (file, path) = (&self.files[&number], directory.file(number, EVENTS));

@@ -4,7 +4,7 @@
 //! pushes no such change, and a listing does not show it. The Raft log does, but it cannot always
 //! be read.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
@@ -73,8 +73,8 @@ impl Queue {
         }
     }
 
-    fn take(&mut self, delay: Duration, now: Moment) -> impl Iterator<Item = (Key, bool)> {
-        std::iter::from_fn(move || Some((self.pop(delay, now)?, true)))
+    fn take(&mut self, delay: Duration, now: Moment) -> impl Iterator<Item = Key> {
+        std::iter::from_fn(move || self.pop(delay, now))
     }
 }
 
@@ -83,8 +83,8 @@ impl Queue {
 pub(super) struct Rereads {
     soon: Queue,
     later: Queue,
-    /// The events to read now, each with whether it is recent.
-    due: VecDeque<(Key, bool)>,
+    /// The events to read now.
+    due: BTreeSet<Key>,
 }
 
 impl Rereads {
@@ -95,25 +95,18 @@ impl Rereads {
     }
 
     /// Notes an event of the file that may have been overwritten.
-    pub(super) fn add_suspect(&mut self, key: &Key) {
-        self.due.push_back((key.clone(), false));
-    }
-
-    /// Returns whether the event was recent when it was saved, and its last reading is not done.
-    pub(super) fn is_recent(&self, key: &Key) -> bool {
-        let has_key = |run: &Run| run.versions.contains(&key.version) && run.stream == key.stream;
-        let is_due = |(due, is_recent): &(Key, bool)| *is_recent && due == key;
-        self.later.0.iter().any(has_key) || self.due.iter().any(is_due)
+    pub(super) fn add_suspect(&mut self, key: Key) {
+        self.due.insert(key);
     }
 
     /// Returns the events to read now.
     pub(super) fn due(&self) -> impl Iterator<Item = Key> {
-        self.due.iter().map(|(key, _)| key.clone())
+        self.due.iter().cloned()
     }
 
-    /// Removes the first `count` events that are due.
-    pub(super) fn remove(&mut self, count: usize) {
-        self.due.drain(..count.min(self.due.len()));
+    /// Notes that an event was read.
+    pub(super) fn remove(&mut self, key: &Key) {
+        self.due.remove(key);
     }
 
     /// Makes the events due whose time has come, until `most` are.

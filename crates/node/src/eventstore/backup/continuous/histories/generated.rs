@@ -8,13 +8,14 @@ use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
 use super::model::Side;
-use super::{DAY, World, ids, records};
+use super::restores::all_ids;
+use super::{DAY, World};
 
 /// Returns the ids of the events in all files, also in `restored/`.
-fn kept(world: &World) -> BTreeSet<i64> {
+pub(super) fn kept(world: &World) -> BTreeSet<i64> {
     let restored = fs::read_dir(world.path("restored")).into_iter().flatten();
-    let restored = restored.flat_map(|entry| records(File::open(entry.unwrap().path()).unwrap()));
-    &world.saved() | &ids(&Vec::from_iter(restored))
+    let restored = restored.flat_map(|entry| all_ids(File::open(entry.unwrap().path()).unwrap()));
+    &world.saved() | &BTreeSet::from_iter(restored)
 }
 
 /// Takes one random step. `others` has the sides that do not answer at the moment.
@@ -40,7 +41,7 @@ fn step(world: &mut World, others: &mut Vec<Side>, random: &mut StdRng) {
         14 => world.disk.leave_room(random.random_range(0..400)),
         15 => world.disk.leave_room(1 << 30),
         16 => world.cluster.fault = Some((random.random_range(0..6), random.random_bool(0.3))),
-        17 => world.restore(),
+        17 => world.import(),
         _ => drop(world.round()),
     }
 }
@@ -79,12 +80,12 @@ fn no_history_costs_a_saved_event() {
             "seed {seed}: an event is only in restored/"
         );
         assert!(saved.is_superset(&stored), "seed {seed}");
-        let lacks_events = world.follower.missing().unwrap() > 0;
+        let lacks_events = world.follower.lacking().missing.unwrap() > 0;
         assert!(lacks_events || saved == stored, "seed {seed}");
         world.restore();
         world.wait(Duration::from_secs(30));
         assert_eq!(world.cluster.ids(), saved, "seed {seed}");
-        assert_eq!(world.follower.missing(), Some(0), "seed {seed}");
+        assert_eq!(world.follower.lacking().missing, Some(0), "seed {seed}");
         world.wait(Duration::from_secs(3600));
         assert!(world.files().len() <= 1, "seed {seed}: {}", world.names());
     }

@@ -12,12 +12,11 @@ use std::time::Duration;
 
 use super::super::files::Disk;
 use super::super::leader::{Leader, Logged, Pushed, Revision};
-use crate::eventstore::backup::copies::renamed;
 use crate::eventstore::backup::error::BackupError;
 use crate::eventstore::backup::format::{Key, Record};
 use crate::eventstore::backup::requests::Listing;
 use crate::eventstore::error::StoreError;
-use crate::eventstore::records::{as_map, map};
+use crate::eventstore::records::{as_map, map, utf8};
 use crate::term::Term;
 
 /// A group of nodes that replicate the same data. Each event and snapshot is its unique id.
@@ -25,9 +24,23 @@ use crate::term::Term;
 pub(super) struct Side {
     server: i64,
     streams: BTreeMap<Term, Vec<i64>>,
-    snapshots: BTreeMap<Key, i64>,
+    /// The id and the revision of each snapshot.
+    snapshots: BTreeMap<Key, (i64, u64)>,
     /// The event that each Raft entry has written.
     log: Vec<Option<Key>>,
+}
+
+impl Side {
+    /// Returns whether this side has each record of `earlier` in its place.
+    pub(super) fn continues(&self, earlier: &Side) -> bool {
+        let has_events = |(name, ids): (&Term, &Vec<i64>)| {
+            self.streams
+                .get(name)
+                .is_some_and(|own| own.starts_with(ids))
+        };
+        let has_snapshot = |(key, snapshot)| self.snapshots.get(key) == Some(snapshot);
+        earlier.streams.iter().all(has_events) && earlier.snapshots.iter().all(has_snapshot)
+    }
 }
 
 #[derive(Debug, Default)]
@@ -49,6 +62,10 @@ pub(super) struct Cluster {
     /// The time on the nodes, in microseconds, and the time at which each id was given out.
     pub(super) epoch: i64,
     created: BTreeMap<i64, i64>,
+    /// The event behind which each one was appended, and the one that each has overwritten.
+    predecessors: BTreeMap<i64, i64>,
+    originals: BTreeMap<i64, i64>,
+    pub(super) compactions: u32,
     pub(super) is_listing_too_large: bool,
     pub(super) listings: u32,
     pub(super) reads: u32,
@@ -64,11 +81,11 @@ impl Cluster {
 
     fn next(&mut self) -> i64 {
         self.last += 1;
-        self.created.insert(self.last, self.epoch);
+        self.created.insert(self.last, self.epoch + self.last);
         self.last
     }
 
-    fn push(&mut self, stream: Term, id: i64) {
+    pub(super) fn push(&mut self, stream: Term, id: i64) {
         let events = self.side.streams.entry(stream.clone()).or_default();
         events.push(id);
         let version = events.len() as u64 - 1;
@@ -81,28 +98,70 @@ impl Cluster {
     pub(super) fn append(&mut self, stream: &str, count: usize) {
         for _ in 0..count {
             let id = self.next();
+            let last = self
+                .side
+                .streams
+                .get(&stream.into())
+                .and_then(|ids| ids.last());
+            self.predecessors.extend(last.map(|last| (id, *last)));
             self.push(stream.into(), id);
         }
     }
 
     pub(super) fn overwrite(&mut self, stream: &str, version: usize) {
         let id = self.next();
-        self.side.streams.get_mut(&stream.into()).unwrap()[version] = id;
-        self.side
-            .log
-            .push(Some(Key::event(&stream.into(), version as u64)));
+        let key = Key::event(&stream.into(), version as u64);
+        let original = self.original(self.id(&key).unwrap());
+        self.originals.insert(id, original);
+        self.put_id(&key, id);
     }
 
-    /// Stores or replaces the snapshot of `stream`, and returns its id.
+    fn original(&self, id: i64) -> i64 {
+        self.originals.get(&id).copied().unwrap_or(id)
+    }
+
+    /// Returns whether the event `next` was appended behind `before`, apart from overwrites.
+    pub(super) fn follows(&self, next: i64, before: i64) -> bool {
+        let predecessor = self.predecessors.get(&self.original(next));
+        predecessor.is_some_and(|id| self.original(*id) == self.original(before))
+    }
+
+    /// Stores or replaces the snapshot of the last event of `stream`, and returns its id.
     pub(super) fn snapshot(&mut self, stream: &str) -> i64 {
         let key = Key {
             source: Some("sum".into()),
-            ..Key::event(&stream.into(), 0)
+            ..Key::event(
+                &stream.into(),
+                self.length(&stream.into()).saturating_sub(1),
+            )
         };
         let id = self.next();
-        self.side.snapshots.insert(key, id);
-        self.side.log.push(None);
+        self.put_id(&key, id);
         id
+    }
+
+    /// Creates or replaces a record, and checks that an event names its place.
+    pub(super) fn put(&mut self, Record { key, value }: &Record) {
+        self.put_id(key, id_of(value));
+        assert_eq!(self.value(key).as_ref(), Some(value));
+    }
+
+    fn put_id(&mut self, key: &Key, id: i64) {
+        if key.source.is_some() {
+            let revision = self.revision(key) + 1;
+            self.side.snapshots.insert(key.clone(), (id, revision));
+            self.side.log.push(None);
+        } else if key.version == self.length(&key.stream) {
+            self.push(key.stream.clone(), id);
+        } else {
+            self.side.streams.get_mut(&key.stream).unwrap()[key.version as usize] = id;
+            self.side.log.push(Some(key.clone()));
+        }
+    }
+
+    pub(super) fn delete(&mut self, snapshot: &Key) {
+        self.side.snapshots.remove(snapshot);
+        self.side.log.push(None);
     }
 
     /// Lets another member lead the side.
@@ -117,35 +176,69 @@ impl Cluster {
         side
     }
 
-    /// Stores the records as `import --keep-both` does.
-    pub(super) fn import(&mut self, records: &[Record]) {
-        for run in records.chunk_by(|one, next| next.key.continues(&one.key)) {
-            let ids = Vec::from_iter(run.iter().map(|record| id_of(&record.value)));
-            if run[0].key.source.is_some() {
-                self.side
-                    .snapshots
-                    .entry(run[0].key.clone())
-                    .or_insert(ids[0]);
-                self.side.log.push(None);
-                continue;
-            }
-            let events = |stream: &Term| self.side.streams.get(stream).cloned().unwrap_or_default();
-            let mut names = (0..).map(|number| renamed(&run[0].key, number).stream);
-            let fits = |stream: &Term| {
-                events(stream)
-                    .iter()
-                    .zip(&ids)
-                    .all(|(one, other)| one == other)
-            };
-            let stream = names.find(fits).unwrap();
-            for id in ids.iter().skip(events(&stream).len()) {
-                self.push(stream.clone(), *id);
-            }
+    pub(super) fn ids(&self) -> BTreeSet<i64> {
+        self.all_ids().into_iter().collect()
+    }
+
+    /// Returns the id of each event, as often as the store has it.
+    pub(super) fn all_ids(&self) -> Vec<i64> {
+        self.side.streams.values().flatten().copied().collect()
+    }
+
+    /// Returns `STREAM:IDS` for each stream, and `STREAM@VERSION:ID` for each snapshot.
+    pub(super) fn shown(&self) -> String {
+        let name = |stream| utf8(stream).unwrap();
+        let streams = self.side.streams.iter().map(|(stream, ids)| {
+            let ids = Vec::from_iter(ids.iter().map(i64::to_string));
+            format!("{}:{}", name(stream), ids.join(","))
+        });
+        let snapshots = self.side.snapshots.iter();
+        let snapshots =
+            snapshots.map(|(key, (id, _))| format!("{}@{}:{id}", name(&key.stream), key.version));
+        Vec::from_iter(streams.chain(snapshots)).join(" ")
+    }
+
+    pub(super) fn length(&self, stream: &Term) -> u64 {
+        self.side.streams.get(stream).map_or(0, Vec::len) as u64
+    }
+
+    /// Returns a number that changes when the record is replaced, and 0 if there is none.
+    pub(super) fn revision(&self, key: &Key) -> u64 {
+        match key.source {
+            Some(_) => self
+                .side
+                .snapshots
+                .get(key)
+                .map_or(0, |(_, revision)| *revision),
+            None => self.id(key).unwrap_or(0) as u64,
         }
     }
 
-    pub(super) fn ids(&self) -> BTreeSet<i64> {
-        self.side.streams.values().flatten().copied().collect()
+    pub(super) fn value(&self, key: &Key) -> Option<Term> {
+        let id = self.id(key)?;
+        Some(match key.source {
+            Some(_) => map([("id", id.into())]),
+            None => map([
+                ("id", id.into()),
+                ("created_epoch", self.created[&id].into()),
+                ("event_stream_id", key.stream.clone()),
+                ("event_number", (key.version as i64).into()),
+            ]),
+        })
+    }
+
+    pub(super) fn listing(&self) -> Listing {
+        let (streams, snapshots) = (self.side.streams.iter(), self.side.snapshots.iter());
+        Listing {
+            streams: streams
+                .map(|(name, ids)| (name.clone(), ids.len() as u64))
+                .collect(),
+            snapshots: snapshots
+                .map(|(key, (_, revision))| (key.clone(), *revision))
+                .collect(),
+            duration: self.listing_duration,
+            epoch: self.epoch,
+        }
     }
 
     /// Fails as a request to the confirmed server would.
@@ -163,7 +256,7 @@ impl Cluster {
 
     fn id(&self, key: &Key) -> Option<i64> {
         match key.source {
-            Some(_) => self.side.snapshots.get(key).copied(),
+            Some(_) => self.side.snapshots.get(key).map(|(id, _)| *id),
             None => self
                 .side
                 .streams
@@ -199,31 +292,14 @@ impl Leader for Cluster {
         if self.is_listing_too_large {
             return Err(StoreError::TooLarge("too large".to_owned()));
         }
-        let (streams, snapshots) = (self.side.streams.iter(), self.side.snapshots.iter());
-        Ok(Listing {
-            streams: streams
-                .map(|(name, ids)| (name.clone(), ids.len() as u64))
-                .collect(),
-            snapshots: snapshots
-                .map(|(key, id)| (key.clone(), *id as u64))
-                .collect(),
-            duration: self.listing_duration,
-            epoch: self.epoch,
-        })
+        Ok(self.listing())
     }
 
     fn fetch(&mut self, keys: &[Key]) -> Result<Vec<Option<Term>>, StoreError> {
         self.request()?;
         self.reads += 1;
         let fits = |key: &&Key| self.too_large.is_none() || self.id(key) != self.too_large;
-        let value = |key: &Key| {
-            let id = self.id(key)?;
-            Some(map([
-                ("id", id.into()),
-                ("created_epoch", self.created[&id].into()),
-                ("event_stream_id", key.stream.clone()),
-            ]))
-        };
+        let value = |key: &Key| self.value(key);
         match Vec::from_iter(keys.iter().take_while(fits).map(value)) {
             values if values.is_empty() => Err(StoreError::TooLarge("too large".to_owned())),
             values => Ok(values),
@@ -251,6 +327,8 @@ impl Leader for Cluster {
 pub(super) struct LimitedDisk {
     path: PathBuf,
     size: Rc<Cell<u64>>,
+    /// The age of each file that a backup continues.
+    pub(super) age: Rc<Cell<Option<Duration>>>,
 }
 
 impl LimitedDisk {
@@ -258,6 +336,7 @@ impl LimitedDisk {
         LimitedDisk {
             path: path.to_owned(),
             size: Rc::new(Cell::new(u64::MAX)),
+            age: Rc::new(Cell::new(Some(Duration::ZERO))),
         }
     }
 
@@ -278,6 +357,10 @@ impl LimitedDisk {
 impl Disk for LimitedDisk {
     fn lock(&self) -> Result<(), BackupError> {
         Ok(())
+    }
+
+    fn age(&self, _: &File) -> Option<Duration> {
+        self.age.get()
     }
 
     fn write(&self, file: &File, bytes: &[u8], offset: u64) -> io::Result<()> {

@@ -1,0 +1,159 @@
+//! Compares a store with saved files, and gives it what it lacks. `restore`, `import --keep-both`
+//! and `compare` share this code.
+//!
+//! The files are indexed (`saved.rs`), and the store is read (`stored.rs`). Both are kept as
+//! fingerprints, from which `plan.rs` and `snapshots.rs` make a plan. `apply.rs` carries it out.
+
+mod apply;
+mod plan;
+mod report;
+mod saved;
+mod snapshots;
+mod stored;
+mod wait;
+
+use std::fs::File;
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+pub use report::{Compared, History, RestorePlan, RestoreStage, StreamConflict};
+pub(super) use saved::SavedFile;
+pub(super) use wait::Wait;
+
+use super::continuous::open_unchecked;
+use super::error::BackupError;
+use super::import::Imported;
+use super::input::read_blocking;
+use super::requests::Records;
+use crate::eventstore::fetch::Limit;
+use apply::{Work, apply};
+use plan::{Plan, Winner};
+use stored::Stored;
+
+/// How often an import plans and writes. Writers can make a plan out of date.
+const ATTEMPTS: usize = 3;
+
+async fn plan(
+    store: &impl Records,
+    files: &Arc<[SavedFile]>,
+    winner: Winner,
+    progress: impl Fn(u64, Option<u64>),
+) -> Result<Arc<Work>, BackupError> {
+    let (stored, files) = (Stored::read(store, files, progress).await?, files.clone());
+    let planning = read_blocking(move || {
+        let plan = Plan::new(&stored, &files, winner)?;
+        Ok(Arc::new(Work {
+            plan,
+            stored,
+            files,
+        }))
+    });
+    planning.await
+}
+
+/// Reads and checks each file of `paths`, and the files of `store` in each directory among them.
+pub(super) fn read_files(
+    paths: &[PathBuf],
+    store: &str,
+    limit: Limit,
+) -> Result<Vec<SavedFile>, BackupError> {
+    let mut files = Vec::new();
+    for path in paths {
+        let metadata = path.metadata().map_err(BackupError::at(path))?;
+        if metadata.is_dir() {
+            files.extend(open_unchecked(path, store)?);
+        } else if metadata.is_file() {
+            files.push((
+                path.clone(),
+                File::open(path).map_err(BackupError::at(path))?,
+            ));
+        } else {
+            let reason = "a restore reads it twice, so specify a regular file instead of a pipe";
+            return Err(BackupError::at(path)(io::Error::other(reason)));
+        }
+    }
+    let read = |(path, file): (PathBuf, File)| {
+        let saved = SavedFile::read(path.clone(), file, limit);
+        saved.map_err(|source| BackupError::File { path, source })
+    };
+    files.into_iter().map(read).collect()
+}
+
+/// Gives each stream its longest history, and checks the result.
+pub(super) async fn restore(
+    store: &impl Records,
+    files: Vec<SavedFile>,
+    may_replace: bool,
+    report: impl Fn(RestoreStage),
+    progress: impl Fn(u64, Option<u64>),
+) -> Result<RestorePlan, BackupError> {
+    let files = Arc::from(files);
+    report(RestoreStage::Comparing);
+    let work = plan(store, &files, Winner::Longest, &progress).await?;
+    let (result, total) = (Box::new(work.plan.report.clone()), work.plan.len());
+    if !result.conflicts.is_empty() && !may_replace {
+        return Err(BackupError::NeedsReplace(result));
+    }
+    if total == 0 {
+        return Ok(*result);
+    }
+    report(RestoreStage::Writing);
+    Box::pin(apply(store, &work, |done| progress(done, Some(total)))).await?;
+    drop(work);
+    report(RestoreStage::Comparing);
+    match plan(store, &files, Winner::Longest, &progress)
+        .await?
+        .plan
+        .len()
+    {
+        0 => Ok(*result),
+        left => Err(BackupError::Unfinished { left, plan: result }),
+    }
+}
+
+/// Stores what the store lacks of a file, and replaces nothing.
+pub(super) async fn keep_both(
+    store: &impl Records,
+    file: SavedFile,
+    progress: impl Fn(u64, Option<u64>),
+) -> Result<Imported, BackupError> {
+    let mut imported = Imported {
+        counts: file.fingerprints.counts(),
+        ..Imported::default()
+    };
+    let (files, mut attempts) = (Arc::from([file]), 0..ATTEMPTS);
+    loop {
+        let work = plan(store, &files, Winner::Stored, |_, _| {}).await?;
+        imported.renamed = imported.renamed.max(work.plan.renamed);
+        let (left, plan) = (work.plan.len(), &work.plan.report);
+        if left == 0 {
+            return Ok(imported);
+        }
+        if attempts.next().is_none() {
+            let plan = Box::new(plan.clone());
+            return Err(BackupError::Unfinished { left, plan });
+        }
+        let writer = Box::pin(apply(store, &work, |done| progress(done, Some(left)))).await?;
+        imported.stored_events += writer.events;
+        imported.stored_snapshots += writer.snapshots;
+        imported.stored_is_lower_bound |= writer.is_lower_bound;
+    }
+}
+
+/// Counts the records of a file that are in none of the streams of their family.
+pub(super) async fn compare(
+    store: &impl Records,
+    mut file: SavedFile,
+    progress: impl Fn(u64, Option<u64>),
+) -> Result<Compared, BackupError> {
+    // Leave out the superseded events, because racing writers overwrite events in a healthy store.
+    file.fingerprints.superseded.clear();
+    let stored = Stored::read(store, std::slice::from_ref(&file), progress).await?;
+    let missing = plan::missing(&stored, &file);
+    Ok(Compared {
+        missing: missing.values().sum(),
+        streams: missing.into_keys().map(report::shown).collect(),
+        newest: file.newest.and_then(report::time),
+    })
+}

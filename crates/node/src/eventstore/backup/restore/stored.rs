@@ -1,0 +1,141 @@
+//! Reads the fingerprints of those records of a store that matter for some files.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use foldhash::HashMap;
+
+use super::saved::SavedFile;
+use crate::eventstore::backup::conflicts::{family, fingerprint, is_conflict};
+use crate::eventstore::backup::error::BackupError;
+use crate::eventstore::backup::format::{Key, created};
+use crate::eventstore::backup::requests::{PAGE, Records};
+use crate::eventstore::backup::table::Table;
+use crate::term::Term;
+
+/// What a store has of the families of some files. If a family has all saved events in their
+/// places, this lacks its further events.
+#[derive(Default)]
+pub(super) struct Stored {
+    pub(super) fingerprints: Table,
+    /// The revision of each snapshot.
+    pub(super) revisions: BTreeMap<Key, u64>,
+    /// The times of the events in whose places a file has other ones, by their fingerprints.
+    pub(super) times: HashMap<u64, i64>,
+    /// The families that have a conflict stream.
+    pub(super) conflicted: BTreeSet<Vec<u8>>,
+}
+
+impl Stored {
+    pub(super) async fn read(
+        store: &impl Records,
+        files: &[SavedFile],
+        progress: impl Fn(u64, Option<u64>),
+    ) -> Result<Stored, BackupError> {
+        let tables = || files.iter().map(|file| &file.fingerprints);
+        let streams = tables().flat_map(|table| table.streams.keys());
+        let snapshots = tables().flat_map(|table| table.snapshots.keys());
+        let names = streams.chain(snapshots.map(|key| &key.stream));
+        let families = BTreeSet::from_iter(names.map(family));
+        let mut listing = store.list().await?;
+        let is_needed = |stream: &Term| families.contains(family(stream));
+        listing.streams.retain(|(stream, _)| is_needed(stream));
+        listing.snapshots.retain(|(key, _)| is_needed(&key.stream));
+        let mut stored = Stored::default();
+        let conflicts = listing.streams.iter().filter(|(name, _)| is_conflict(name));
+        stored.conflicted = conflicts.map(|(name, _)| family(name).to_vec()).collect();
+        let mut reading = Reading {
+            store,
+            files,
+            stored,
+            done: 0,
+            progress,
+        };
+
+        // Read only as far as the files reach, because a store can be much larger than its export.
+        let saved = listing.streams.iter().map(|(stream, length)| {
+            let longest = tables().map(|table| table.events(stream).len()).max();
+            (stream, 0..(*length).min(longest.unwrap_or(0) as u64))
+        });
+        reading
+            .read(Vec::from_iter(saved), &listing.snapshots)
+            .await?;
+
+        // Read the whole of each family that may have saved events in other places.
+        let table = &reading.stored.fingerprints;
+        let saved = tables().flat_map(|table| &table.streams);
+        let unlike = saved.filter(|(stream, events)| !table.events(stream).starts_with(events));
+        let superseded = tables().flat_map(|table| &table.superseded);
+        let unlike = BTreeSet::from_iter(unlike.chain(superseded).map(|(name, _)| family(name)));
+        let streams = listing.streams.iter();
+        let rest = streams.filter(|(stream, _)| unlike.contains(family(stream)));
+        let rest = rest.map(|(name, length)| (name, table.events(name).len() as u64..*length));
+        reading.read(Vec::from_iter(rest), &[]).await?;
+
+        reading.stored.revisions = listing.snapshots.into_iter().collect();
+        Ok(reading.stored)
+    }
+}
+
+struct Reading<'a, S, P> {
+    store: &'a S,
+    files: &'a [SavedFile],
+    stored: Stored,
+    /// The number of records that were read.
+    done: u64,
+    progress: P,
+}
+
+impl<S: Records, P: Fn(u64, Option<u64>)> Reading<'_, S, P> {
+    async fn read(
+        &mut self,
+        streams: Vec<(&Term, Range<u64>)>,
+        snapshots: &[(Key, u64)],
+    ) -> Result<(), BackupError> {
+        let lengths = streams
+            .iter()
+            .map(|(_, versions)| versions.end - versions.start);
+        let total = self.done + lengths.sum::<u64>() + snapshots.len() as u64;
+        let mut keys = streams
+            .into_iter()
+            .flat_map(events)
+            .chain(snapshots.iter().map(key));
+        let mut page = Vec::new();
+        loop {
+            page.extend(keys.by_ref().take(PAGE - page.len()));
+            if page.is_empty() {
+                return Ok(());
+            }
+            let values = self.store.fetch(&page).await?;
+            self.done += values.len() as u64;
+            for (key, value) in page.drain(..values.len()).zip(values) {
+                match value {
+                    Some(value) => self.add(&key, &value),
+                    // Skip a snapshot that has disappeared, because applications delete snapshots.
+                    None if key.source.is_some() => {}
+                    None => return Err(BackupError::Reset(key.to_string())),
+                }
+            }
+            (self.progress)(self.done, Some(total));
+        }
+    }
+
+    fn add(&mut self, key: &Key, value: &Term) {
+        let hash = fingerprint(key, value);
+        self.stored.fingerprints.insert(key, hash);
+        let mut saved = self.files.iter().map(|file| file.fingerprints.event(key));
+        if saved.any(|saved| saved.is_some_and(|saved| saved != hash)) {
+            self.stored
+                .times
+                .extend(created(value).map(|time| (hash, time)));
+        }
+    }
+}
+
+fn events((stream, versions): (&Term, Range<u64>)) -> impl Iterator<Item = Key> {
+    versions.map(|version| Key::event(stream, version))
+}
+
+fn key((key, _): &(Key, u64)) -> Key {
+    key.clone()
+}

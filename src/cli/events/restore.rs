@@ -1,0 +1,165 @@
+//! `beamlink events restore`.
+
+use std::fs::File;
+use std::path::PathBuf;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use beamlink::eventstore::{BackupError, RestoreStage, Store};
+use beamlink::node::Visitor;
+use beamlink_wire::shell::quoted;
+
+use super::action::Action;
+use super::backup::{unreadable, until_signal};
+use super::plan;
+use super::progress::Progress;
+use crate::cli::exit::Exit;
+use crate::cli::settings::{Events, SettingsError, Visit};
+use crate::cli::visit::{Answer, Failure};
+use crate::cli::{console, foreign};
+
+const CONTINUE: &str = "the restore may be incomplete; run the same command again";
+
+#[derive(clap::Args)]
+pub(super) struct Restore {
+    /// The directory of `join --backup`, or files of `events export` or `join --backup`
+    #[arg(value_name = "PATH", required = true)]
+    paths: Vec<PathBuf>,
+    /// Carry out a plan in which stored events move to STREAM.conflict-N, or a saved history loses
+    /// the name of its stream
+    #[arg(long)]
+    replace: bool,
+    /// Do not wait for a second member of the store
+    #[arg(long)]
+    alone: bool,
+    /// Do not set the application key that protects ExESDB nodes from their defect [env:
+    /// BEAMLINK_NO_PROTECT_EXESDB]
+    #[arg(long)]
+    no_protect_exesdb: bool,
+    /// The flags with which the printed command reaches the same store.
+    #[arg(skip)]
+    flags: String,
+    /// The reason for which the command waits now.
+    #[arg(skip)]
+    waiting: Mutex<Option<String>>,
+}
+
+impl Restore {
+    /// Takes over the settings that only a restore has.
+    pub(super) fn configure(&mut self, settings: &mut Events) -> Result<(), SettingsError> {
+        self.no_protect_exesdb |= !std::mem::replace(&mut settings.protects_exesdb, Ok(true))?;
+        self.flags.clone_from(&settings.command_flags);
+        Ok(())
+    }
+
+    /// Returns this command with `--replace`.
+    fn with_replace(&self, store: &Store) -> String {
+        let switches = [
+            (self.alone, " --alone"),
+            (self.no_protect_exesdb, " --no-protect-exesdb"),
+        ];
+        let switches =
+            String::from_iter(switches.map(|(is_set, flag)| if is_set { flag } else { "" }));
+        let command = command(&self.paths, store, &self.flags);
+        format!("{command}{switches} --replace")
+    }
+
+    fn note_stage(&self, stage: &RestoreStage, progress: &Progress) {
+        if let Ok(mut waiting) = self.waiting.lock() {
+            match stage {
+                RestoreStage::Waiting(reason) => *waiting = Some(reason.clone()),
+                RestoreStage::Protected(_) => {}
+                _ => *waiting = None,
+            }
+        }
+        match stage {
+            RestoreStage::Comparing => progress.begin("compared"),
+            RestoreStage::Writing => progress.begin("restored"),
+            stage => console::note(foreign::line(&stage.to_string())),
+        }
+    }
+}
+
+/// Returns the command that restores `paths`. `flags` has a space before each word.
+pub(super) fn command(paths: &[PathBuf], store: &Store, flags: &str) -> String {
+    let word = |path: &PathBuf| match path.to_string_lossy() {
+        path if path.starts_with('-') => format!(" {}", quoted(&format!("./{path}"))),
+        path => format!(" {}", quoted(&path)),
+    };
+    let (paths, store) = (
+        String::from_iter(paths.iter().map(word)),
+        quoted(store.name()),
+    );
+    format!("beamlink events restore{paths} --store {store}{flags}")
+}
+
+impl Action for Restore {
+    /// Returns `false`, because the restore itself waits for a store that it can use.
+    fn uses_leader(&self) -> bool {
+        false
+    }
+
+    fn acts(&self) -> bool {
+        true
+    }
+
+    fn check(&mut self) -> Result<(), Failure> {
+        // Do not open a pipe, because that blocks until somebody writes to it.
+        let is_pipe = |path: &PathBuf| path.exists() && !path.is_file() && !path.is_dir();
+        for path in self.paths.iter().filter(|path| !is_pipe(path)) {
+            let failed = |error| format!("cannot open {}: {error}", path.display());
+            File::open(path).map_err(failed).map_err(Failure::usage)?;
+        }
+        Ok(())
+    }
+
+    fn timed_out(&self, limit: Duration) -> Result<Answer, Failure> {
+        let message = Failure::timeout(limit).message;
+        let message = match self.waiting.lock().ok().and_then(|reason| reason.clone()) {
+            Some(reason) => format!("{message}, and nothing was restored: {reason}"),
+            None => format!("{message}; {CONTINUE}"),
+        };
+        Err(Failure::new(Exit::Timeout, message))
+    }
+
+    async fn run(&self, store: Store, _: &Visitor, visit: &Visit) -> Result<Answer, Failure> {
+        let progress = Progress::new("compared");
+        let mut backup = store.backup().replace(self.replace).alone(self.alone);
+        if let Some(limit) = visit.timeout {
+            backup = backup.wait(limit);
+        }
+        let backup = backup.protect_exesdb(!self.no_protect_exesdb);
+        let backup = backup.on_stage(|stage| self.note_stage(&stage, &progress));
+        let backup = backup.on_progress(|done, total| progress.show(done, total));
+        let restore = Box::pin(backup.restore(&self.paths));
+        let result = until_signal(restore, Exit::Remote, CONTINUE).await?;
+        drop(progress);
+        let error = match result {
+            Ok(done) => return Ok(plan::result(store.name(), &done)),
+            Err(error) => error,
+        };
+        match &error {
+            BackupError::NeedsReplace(planned) => {
+                let answer = plan::proposal(store.name(), planned, &self.with_replace(&store));
+                if visit.json {
+                    return Ok(answer.despite(Failure::remote(error)));
+                }
+                // Print the error first, so that the output ends with the command.
+                console::error(error);
+                Ok(answer.with_status(Exit::Remote))
+            }
+            BackupError::NotReady { .. } => Err(Failure::new(Exit::Timeout, error)),
+            BackupError::Directory { .. } | BackupError::File { .. } | BackupError::NoFiles(_) => {
+                Err(unreadable(&error))
+            }
+            BackupError::Store(_) => {
+                let failure = Failure::from(error);
+                Err(Failure::new(
+                    failure.exit,
+                    format!("{}; {CONTINUE}", failure.message),
+                ))
+            }
+            _ => Err(error.into()),
+        }
+    }
+}
