@@ -18,11 +18,13 @@ use tokio::task::JoinSet;
 use crate::eventstore::backup::{export, wipe};
 use crate::eventstore::commands::{BEAMLINK, done, events, output, start};
 use crate::eventstore::ground::{COOKIE, LIMIT, OpenStore, eventually, on_ground};
+use crate::eventstore::sides::run;
 
 #[test]
 fn a_store_is_copied_continuously() {
     on_ground(&[
         an_erased_store_is_reported_and_restored,
+        an_overwritten_event_is_kept_without_an_alarm,
         a_killed_backup_loses_nothing,
         a_program_gets_the_same_backup,
         a_dead_leader_does_not_begin_a_new_file,
@@ -74,7 +76,11 @@ impl Guest {
     }
 
     fn wait_for_missing(&self, count: u64) {
-        let line = format!("beamlink_backup_missing_events{{store=\"reg_gh\"}} {count}\n");
+        self.wait_for("missing", count);
+    }
+
+    fn wait_for(&self, kind: &str, count: u64) {
+        let line = format!("beamlink_backup_{kind}_events{{store=\"reg_gh\"}} {count}\n");
         eventually(|| self.get("/metrics").contains(&line).then_some(()));
     }
 }
@@ -113,7 +119,8 @@ fn an_erased_store_is_reported_and_restored(ground: &mut OpenStore) {
     ground.run(snapshots.save(0, &state)).unwrap();
     wait_until_saved(path, "total");
     let said = done(ground, &format!("compare {shown}"));
-    assert_eq!(said, "reg_gh has all that is in 1 file\n");
+    let expected = "reg_gh has all that is in 1 file\nthe newest event of the backup is from 20";
+    assert!(said.starts_with(expected), "{said}");
 
     wipe(ground);
     ground.append("order", Any, "newer").unwrap();
@@ -121,18 +128,23 @@ fn an_erased_store_is_reported_and_restored(ground: &mut OpenStore) {
     let ready: Value = serde_json::from_str(&guest.get("/readyz")).unwrap();
     let warning = ready["warnings"][0].as_str().unwrap();
     assert!(warning.contains("that reg_gh lacks, 3 in all"), "{ready}");
+    assert!(
+        warning.contains("000001.events with its mark 000001.lost"),
+        "{ready}"
+    );
     let page: Value = serde_json::from_str(&guest.get("/api/cluster")).unwrap();
     assert_eq!(page["backups"][0]["missing_events"], json!(3));
     let said = output(start(ground, &format!("compare {shown}"), ""), 17);
-    assert!(said.contains("import DIR --keep-both"), "{said}");
-
-    let said = done(ground, &format!("import {shown} --keep-both"));
     assert!(
-        said.starts_with("stored 3 events and 1 snapshot;"),
+        said.contains("in the streams order, other. `beamlink events restore"),
         "{said}"
     );
-    assert_eq!(ground.ids("order"), "newer");
-    assert_eq!(ground.ids("order.conflict-1"), "first second");
+
+    let command = warning.split('`').nth(1).unwrap();
+    let said = run(ground, &directory, &format!("{command} --replace"), 0);
+    assert!(said.contains("stored 3 events and 1 snapshot,"), "{said}");
+    assert_eq!(ground.ids("order"), "first second");
+    assert_eq!(ground.ids("order.conflict-1"), "newer");
     guest.wait_for_missing(0);
     eventually(|| (names(path) == "000002.events restored").then_some(()));
 
@@ -151,6 +163,25 @@ fn an_erased_store_is_reported_and_restored(ground: &mut OpenStore) {
         2,
     );
     assert!(said.contains("has no saved events"), "{said}");
+}
+
+fn an_overwritten_event_is_kept_without_an_alarm(ground: &mut OpenStore) {
+    let directory = tempfile::tempdir().unwrap();
+    ground.append("raced", Any, "loser later").unwrap();
+    let guest = Guest::beside(ground, directory.path(), "--hidden");
+    guest.wait_for_missing(0);
+    let leader = ground.leader();
+    ground.ask(leader, r#"overwrite("raced", ["winner"])"#);
+    guest.wait_for("overwritten", 1);
+    guest.wait_for_missing(0);
+    assert_eq!(names(directory.path()), "000001.events");
+    done(ground, &format!("compare {}", directory.path().display()));
+    let ready: Value = serde_json::from_str(&guest.get("/readyz")).unwrap();
+    let command = ready["warnings"][0].as_str().unwrap().split('`').nth(1);
+    run(ground, &directory, command.unwrap(), 0);
+    assert_eq!(ground.ids("raced"), "winner later");
+    assert_eq!(ground.ids("raced.conflict-1"), "loser");
+    guest.wait_for("overwritten", 0);
 }
 
 fn a_killed_backup_loses_nothing(ground: &mut OpenStore) {

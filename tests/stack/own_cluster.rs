@@ -1,4 +1,4 @@
-//! The README's two commands join a cluster that runs under plain Compose, without our scripts.
+//! The guide's two commands join a cluster that runs under plain Compose, without our scripts.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -33,10 +33,10 @@ tar -c --transform 's,^\(bin\|lib\),rust/&,S' -C "$root" . \
     docker import --change 'ENV PATH=/rust/bin:/usr/bin CARGO_HOME=/ CARGO_NET_OFFLINE=true' \
         - local-rust"#;
 
-/// Returns the first command in the README that begins with `start`, without a comment.
-fn of_readme(start: &str) -> String {
-    let readme = include_str!("../../README.md").replace("\\\n", "");
-    let line = readme.lines().find(|line| line.starts_with(start)).unwrap();
+/// Returns the first command in the guide that begins with `start`, without a comment.
+fn of_guide(start: &str) -> String {
+    let guide = super::GUIDE.replace("\\\n", "");
+    let line = guide.lines().find(|line| line.starts_with(start)).unwrap();
     line.split(" #").next().unwrap().to_owned()
 }
 
@@ -87,7 +87,7 @@ fn two_commands_join_a_cluster_under_plain_compose() {
         stack
             .bash(&format!("root={root:?}; {RUST_IMAGE}"))
             .succeeds();
-        let build = of_readme("docker build") + " --build-arg RUST_IMAGE=local-rust";
+        let build = of_guide("docker build") + " --build-arg RUST_IMAGE=local-rust";
         stack.bash(&build).succeeds();
         let size: u64 = stack.inspect("beamlink", "{{.Size}}").parse().unwrap();
         assert!(size < LARGEST_IMAGE, "{size} bytes");
@@ -108,7 +108,7 @@ fn two_commands_join_a_cluster_under_plain_compose() {
     let up = "docker tag ex-esdb-fixture shop; . ./.env.cluster; docker-compose up --detach";
     in_project(up).succeeds();
 
-    is_listed_after(&stack, &project, &of_readme("docker run"), "guest");
+    is_listed_after(&stack, &project, &of_guide("docker run"), "guest");
 
     // A container in the network of the host sees what the host sees.
     let on_host = "docker run --rm -i --network host";

@@ -1,4 +1,4 @@
-//! The warning about ExESDB's defect, if the settings come through stdin as in the README's
+//! The warning about ExESDB's defect, if the settings come through stdin as in the guide's
 //! container.
 
 use interop::{BeamNode, Program};

@@ -28,19 +28,14 @@ pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
     for streams in [100, plan.of(20_000)] {
         rows.extend(measure_with(lab, plan, streams)?);
     }
+    rows.extend(super::restore::measure(lab, plan)?);
     Ok(rows.into())
 }
 
 fn measure_with(lab: &Lab, plan: Plan, streams: usize) -> Result<[Row; 2], Failure> {
     let (epmd, events) = (lab.epmd.port(), plan.of(EVENTS));
     let mut store = cores::on(FAR, || EventStore::start(COOKIE, epmd))?;
-    for first in (0..events).step_by(BATCH) {
-        let last = events.min(first + BATCH) - 1;
-        call(
-            &mut store.members[0],
-            &format!("fill({first}..{last}, {streams})"),
-        )?;
-    }
+    fill(&mut store.members[0], events, streams)?;
     let mut gateway = cores::on(NEAR, || store.gateway());
     let (directory, peer) = (tempfile::tempdir()?, store.members[0].name());
     let program = lab.programs.beamlink()?;
@@ -112,8 +107,16 @@ fn measure_with(lab: &Lab, plan: Plan, streams: usize) -> Result<[Row; 2], Failu
     ])
 }
 
+/// Stores so many events, in turn in so many streams.
+pub(super) fn fill(member: &mut BeamNode, events: usize, streams: usize) -> Result<(), Failure> {
+    (0..events).step_by(BATCH).try_for_each(|first| {
+        let last = events.min(first + BATCH) - 1;
+        call(member, &format!("fill({first}..{last}, {streams})"))
+    })
+}
+
 /// Calls a function of `Fixture.EventStore`.
-fn call(node: &mut BeamNode, call: &str) -> Result<(), Failure> {
+pub(super) fn call(node: &mut BeamNode, call: &str) -> Result<(), Failure> {
     let said = node.ask(&format!("import Fixture.EventStore, warn: false; {call}"));
     said.map(drop)
         .map_err(|error| Failure(format!("{call}: {error:?}")))

@@ -14,6 +14,7 @@ mod memory;
 mod messages;
 mod probing;
 mod pubsub;
+mod restore;
 mod served;
 mod shell;
 mod start;
