@@ -104,6 +104,7 @@ impl Action for Restore {
     }
 
     fn check(&mut self) -> Result<(), Failure> {
+        self.waiting = Mutex::new(Some("it had not begun to check the store".to_owned()));
         // Do not open a pipe, because that blocks until somebody writes to it.
         let is_pipe = |path: &PathBuf| path.exists() && !path.is_file() && !path.is_dir();
         for path in self.paths.iter().filter(|path| !is_pipe(path)) {
