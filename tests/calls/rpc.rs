@@ -324,6 +324,12 @@ fn elixir_looks_up_a_name_as_on_a_beam_unless_the_program_exports_that() {
     });
 }
 
+/// Since Elixir 1.20, `IEx.pry` asks each visible node for its shell, and exits at any error.
+#[test]
+fn iex_finds_no_shell_here() {
+    with_each(|ground| ground.expect(":rpc.call(rust, IEx.Broker, :shell, [])", "nil"));
+}
+
 #[test]
 fn a_function_that_is_taken_back_is_gone() {
     with_each(|ground| {

@@ -70,6 +70,9 @@ pub(super) fn call(
             }
             _ => Term::atom("error"),
         },
+        // Report that no shell runs here. Since Elixir 1.20, `IEx.pry` asks each visible node, and
+        // its process exits if one of them fails.
+        ("Elixir.IEx.Broker", "shell", []) => Term::atom("nil"),
         ("net_kernel", "get_net_ticktime", []) => number(runtime.settings().net_ticktime.as_secs()),
         _ => return None,
     };
