@@ -10,6 +10,7 @@ use serde_json::Value;
 use crate::harness::{COOKIE, LIMIT, LONG_LIMIT, Loopback, is_event, lists, on_ground};
 
 pub(super) const GUEST: &str = "zz_maint_beamlink@localhost";
+pub(super) const RING_SAFE_GUEST: &str = "remsh_maint_beamlink@localhost";
 pub(super) const ARRIVALS: &str = "Fixture.Libraries.arrivals()";
 pub(super) const UNSPLIT: &str = "load(:pow, [Pow.Store.Backend.MnesiaCache.Unsplit])";
 
@@ -176,17 +177,56 @@ fn a_node_that_is_redeployed_with_a_library_never_sees_the_guest() {
 
 #[test]
 fn join_takes_a_name_that_a_ring_ignores() {
-    for (ring, library) in [("libring", "libring"), ("cachex", "Cachex")] {
+    for (ring, library) in [
+        ("libring([~r/^remsh/])", "libring"),
+        ("libring([~r/^remsh/], state: :tuple)", "libring"),
+        ("libring([~r/^remsh/], state: :unknown)", "libring"),
+        ("cachex([~r/^remsh/])", "Cachex"),
+    ] {
         on_loopback(|host| {
-            let mut app = application(host, "app", &[&format!("{ring}([~r/^remsh/])")]);
+            let mut app = application(host, "app", &[ring]);
             let guest = join(host, GUEST, &[]);
-            lists(&mut app, "remsh_maint_beamlink@localhost", LIMIT);
-            assert_eq!(app.value(ARRIVALS), "[nodeup: :visible]");
+            lists(&mut app, RING_SAFE_GUEST, LIMIT);
+            assert_eq!(app.value(ARRIVALS), "[nodeup: :visible]", "{ring}");
             let log = guest.stderr();
             assert!(
                 log.contains(&format!("a ring of {library} on app@")),
                 "{log}"
             );
+            assert!(!log.contains("choose a name"), "{log}");
+        });
+    }
+}
+
+#[test]
+fn join_takes_that_name_if_a_ring_that_it_cannot_read_starts_later() {
+    on_loopback(|host| {
+        let mut app = application(host, "app", &[]);
+        let _guest = join(host, GUEST, &[]);
+        lists(&mut app, GUEST, LIMIT);
+        pretend(&mut app, "libring([~r/^remsh/], state: :unknown)");
+        lists(&mut app, RING_SAFE_GUEST, LONG_LIMIT);
+        let in_ring = app.value("HashRing.Managed.nodes(:carts)");
+        assert_eq!(in_ring, "[:app@localhost]");
+    });
+}
+
+#[test]
+#[ignore = "system"]
+fn of_the_rings_with_empty_lists_only_a_monitoring_one_keeps_a_guest_away() {
+    for state in [":struct", ":tuple"] {
+        on_loopback(|host| {
+            let fixed = format!("libring([], state: {state}, monitor_nodes: false)");
+            let mut app = application(host, "app", &[&fixed]);
+            let guest = join(host, GUEST, &[]);
+            lists(&mut app, GUEST, LIMIT);
+            assert_eq!(warned_of(&guest), [""; 0], "{state}");
+        });
+        on_loopback(|host| {
+            let mut app = application(host, "app", &[&format!("libring([], state: {state})")]);
+            let guest = join(host, RING_SAFE_GUEST, &[]);
+            guest.wait_event(LIMIT, |event| event["reason"] == "ring");
+            assert_eq!(app.value(ARRIVALS), "[]", "{state}");
         });
     }
 }

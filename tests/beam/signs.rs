@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::beam::libraries::{
-    GUEST, UNSPLIT, application, join, on_loopback, pretend, readiness, warned_of,
+    GUEST, RING_SAFE_GUEST, UNSPLIT, application, join, on_loopback, pretend, readiness, warned_of,
 };
 use crate::harness::{LIMIT, Loopback, LoopbackGossip, is_event, lists};
 
@@ -54,11 +54,7 @@ fn a_guest_warns_of_a_router_that_keeps_it_and_of_a_ring_that_it_cannot_read() {
         ),
         ("router(Cachex.Router.Mod, nodes: [node()])", GUEST, None),
         ("router(Cachex.Router.Local, [])", GUEST, None),
-        (
-            "load(:libring); Agent.start(fn -> :new end, name: :libring_carts); :ok",
-            GUEST,
-            Some("if its ring"),
-        ),
+        ("libring([], state: :unknown)", OTHER, Some("if its ring")),
     ] {
         on_loopback(|host| {
             let mut app = application(host, "app", &[call]);
@@ -129,6 +125,33 @@ fn the_doctor_passes_a_harmless_ring_and_says_why_a_guest_hides() {
             "{report}"
         );
     });
+}
+
+#[test]
+#[ignore = "system"]
+fn for_the_doctor_a_ring_that_cannot_be_read_is_a_fault_only_if_it_lists_the_guest() {
+    for (blacklist, name, is_listed) in [
+        ("~r/^remsh/", OTHER, true),
+        ("~r/^zz_/", OTHER, false),
+        ("~r/^zz_/", RING_SAFE_GUEST, true),
+        ("~r/^remsh/", RING_SAFE_GUEST, false),
+    ] {
+        on_loopback(|host| {
+            let ring = format!("libring([{blacklist}], state: :unknown)");
+            let mut app = application(host, "app", &[&ring]);
+            let _guest = join(host, name, &[]);
+            lists(&mut app, name, LIMIT);
+            let (is_healthy, report) = doctor(host, &["app@localhost"]);
+            let words = match is_listed {
+                true => "libring on app@localhost has a ring that gives keys to this node",
+                false => "libring on app@localhost has a ring whose lists cannot be read",
+            };
+            assert!(
+                is_healthy != is_listed && report.contains(words),
+                "{report}"
+            );
+        });
+    }
 }
 
 #[test]

@@ -1,9 +1,9 @@
 //! Guests to which a library of the cluster gives work that they cannot do, or would give it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::NodeName;
-use crate::cluster::{Library, ROUTER_EFFECT, ROUTER_REMEDY, Signs};
+use crate::cluster::{Library, ROUTER_EFFECT, ROUTER_REMEDY, Ring, Signs};
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
 use crate::remedy::{connects, passive, restarts};
@@ -66,7 +66,7 @@ fn is_connected(guest: &NodeName, facts: &Facts) -> bool {
 
 /// Returns what the `signs` of the node with these `facts` mean for `guest`. A guest may be visible
 /// to one node, hidden from another, and not connected to a third.
-fn effects(guest: &NodeName, signs: &Signs, facts: &Facts) -> Vec<(Library, Effect)> {
+fn effects(guest: &NodeName, signs: &Signs, facts: &Facts) -> BTreeSet<(Library, Effect)> {
     let counting = match facts.nodes.contains(guest) {
         true => Effect::Counts,
         false => Effect::Hides,
@@ -86,12 +86,28 @@ fn effects(guest: &NodeName, signs: &Signs, facts: &Facts) -> Vec<(Library, Effe
         )
     });
     let unreadable = signs.unreadable.iter();
-    let unreadable = unreadable.filter(|library| !library.ignores(guest, false));
-    let unreadable = unreadable.map(|library| (*library, Effect::Unreadable));
+    let unreadable = unreadable.map(|library| (*library, of_unreadable(guest, signs, *library)));
     let router = signs
         .keeps_guest
         .then_some((Library::Cachex, Effect::Keeps));
     hides.chain(rings).chain(unreadable).chain(router).collect()
+}
+
+/// Returns what the rings of `library` that cannot be read mean for `guest`.
+fn of_unreadable(guest: &NodeName, signs: &Signs, library: Library) -> Effect {
+    let with_guest = signs.unreadable_with_guest;
+    let Some(ring) = with_guest.filter(|ring| ring.library == library) else {
+        return Effect::Unreadable;
+    };
+    // Advise no other name if the ring has taken one that its default lists ignore.
+    let ring = Ring {
+        ignores_safe_name: ring.ignores_safe_name && !library.ignores(guest, false),
+        ..ring
+    };
+    Effect::Ring {
+        is_connected: true,
+        remedy: ring.advice(guest),
+    }
 }
 
 /// Returns the finding for `guest` beside `library`, which runs on the nodes `users`.
@@ -118,8 +134,11 @@ fn finding(guest: &NodeName, library: Library, effect: Effect, users: &str) -> F
             ))
             .hint(),
         Effect::Unreadable => found("has a ring whose lists cannot be read")
-            .means("if that ring monitors nodes, it gives keys to the guest, and they are lost")
-            .advise(connects(library.remedy()))
+            .means("if that ring takes the guest, the keys that it gives to it are lost")
+            .advise(match library.ignores(guest, false) {
+                true => passive("nothing, unless the application has changed the ring's lists"),
+                false => connects(library.remedy()),
+            })
             .hint(),
         Effect::Keeps => found(ROUTER_EFFECT).advise(restarts(ROUTER_REMEDY)).hint(),
     }
@@ -181,5 +200,18 @@ mod tests {
             assert_eq!(found(true, hidden, &router), [Hint]);
             assert_eq!(found(true, hidden, &Signs::default()), []);
         }
+    }
+
+    #[test]
+    fn a_ring_that_cannot_be_read_is_a_fault_only_if_it_lists_the_guest() {
+        let mut signs = Signs::default();
+        signs.unreadable = vec![Library::Libring, Library::Cachex];
+        assert_eq!(found(false, Some(false), &signs), [Hint, Hint]);
+        signs.unreadable_with_guest = Some(Ring {
+            library: Library::Libring,
+            ignores_safe_name: true,
+            creation: 1,
+        });
+        assert_eq!(found(false, Some(false), &signs), [Fault, Hint]);
     }
 }

@@ -53,19 +53,34 @@ Answers = case lists:member(true, IsLoaded) of
             [{Kind, Application} || {Kind, Name} <- Candidates, Accepts(Name)]
         end,
 
-        %% A fixed ring has two empty lists, but so has a monitoring ring that accepts every name.
-        %% Only the options from which libring's supervisor has started it tell them apart.
-        Libring = fun(Worker) ->
-            {_, Blacklist, Whitelist} = sys:get_state(Worker),
-            IsMonitoring = {Blacklist, Whitelist} =/= {[], []} orelse begin
-                #{children := #{Worker := {{_, _, [Options]}, _, _, _, _}}} =
-                    sys:get_state('Elixir.HashRing.Supervisor'),
-                lists:member({monitor_nodes, true}, Options)
+        %% Reads the state of a ring, which is a struct since libring 1.8, and a tuple before.
+        Worker = fun(Pid) ->
+            {IsMonitoring, Blacklist, Whitelist} = case sys:get_state(Pid) of
+                #{monitor_nodes := Monitors, node_blacklist := Black, node_whitelist := White} ->
+                    {Monitors =/= false andalso Monitors =/= nil, Black, White};
+                %% Read the options in libring's supervisor, because both a fixed ring and a
+                %% monitoring ring that accepts every name have two empty lists.
+                {_, [], []} ->
+                    #{children := #{Pid := {{_, _, [Options]}, _, _, _, _}}} =
+                        sys:get_state('Elixir.HashRing.Supervisor'),
+                    {lists:member({monitor_nodes, true}, Options), [], []};
+                {_, Black, White} ->
+                    {true, Black, White}
             end,
             Ring(libring, fun(Name) ->
                 IsMonitoring andalso
                     not 'Elixir.HashRing.Utils':'ignore_node?'(Name, Blacklist, Whitelist)
             end)
+        end,
+
+        %% If the state has an unknown shape, libring's public function still shows whether the ring
+        %% has the guest now. Given a name, it only reads a table.
+        Libring = fun(<<"libring_", Name/binary>> = Registered) ->
+            try Worker(whereis(binary_to_atom(Registered))) catch error:_ ->
+                Nodes = 'Elixir.HashRing.Managed':nodes(binary_to_existing_atom(Name)),
+                [{unreadable, libring}
+                 | [{member, libring} || lists:member(binary_to_existing_atom(Guest), Nodes)]]
+            end
         end,
 
         Caches = try ets:tab2list(cachex_overseer_table) catch error:badarg -> [] end,
@@ -113,7 +128,7 @@ Answers = case lists:member(true, IsLoaded) of
                     Pid <- Supervisor(iolist_to_binary([Name, "Supervisor"]))];
             (libring) ->
                 %% libring always starts the ring `HashRing.Worker', which has no nodes.
-                [{libring, Libring, whereis(binary_to_atom(Name))}
+                [{libring, Libring, Name}
                  || Name <- Matching("^(libring_(?!Elixir\\.HashRing\\.Worker$).+)$")];
             (cachex) ->
                 [{cachex, Cachex, Pid}

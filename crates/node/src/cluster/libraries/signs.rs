@@ -40,6 +40,8 @@ pub struct Signs {
     pub rings: Vec<Ring>,
     /// The libraries with a ring whose state has an unknown shape.
     pub unreadable: Vec<Library>,
+    /// Such a ring of libring, if the guest is one of its nodes now.
+    pub unreadable_with_guest: Option<Ring>,
     /// Whether a router of Cachex would keep the guest if its cache started beside it.
     pub keeps_guest: bool,
     /// Whether each process that was asked has answered.
@@ -109,6 +111,8 @@ enum Kind {
     Boots,
     /// One of its processes has a state of an unknown shape.
     Unreadable,
+    /// One of its unreadable rings has the guest among its nodes.
+    Member,
     /// One of its processes did not answer in time.
     Unanswered,
 }
@@ -137,6 +141,7 @@ impl From<Found> for Signs {
             hides: libraries(Kind::Hides).collect(),
             rings: libraries(Kind::Ring).map(ring).collect(),
             unreadable: unreadable.collect(),
+            unreadable_with_guest: libraries(Kind::Member).map(ring).next(),
             keeps_guest: has(Kind::Keeps),
             is_complete: !has(Kind::Unanswered),
             has_ring_for_hidden_node: has(Kind::Temporary),

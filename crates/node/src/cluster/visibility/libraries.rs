@@ -55,8 +55,8 @@ impl Visibility {
             let Ok(signs) = Box::pin(Signs::of(node, peer, node.name(), BOOT)).await else {
                 return;
             };
-            // Leave the state alone if there is no sign, because each change wakes tasks.
-            if signs.has_any() {
+            // Leave the state alone if nothing was found, because each change wakes tasks.
+            if signs.has_any() || !signs.unreadable.is_empty() {
                 self.decide(node, |state, now| state.note_signs(now, peer, &signs));
             }
             let doubts = signs.doubts(node.name());
@@ -110,7 +110,8 @@ impl Visibility {
         address: PeerAddress,
     ) {
         let name = self.state.borrow().ask_as(peer);
-        // Skip a peer that refuses unknown names, because it would log our attempt as an error.
+        // Read the creation only if the peer accepts unknown names. Any other peer would log that
+        // handshake as an error, so it is asked below, under our own name.
         if name == AskAs::HiddenNode
             && self.state.borrow().has_ring_for_hidden_node(peer)
             && let Some(node) = self.node.upgrade()
@@ -132,8 +133,8 @@ impl Visibility {
         reasons.into_iter().flatten().collect()
     }
 
-    /// Waits until this node should be renamed because a hash ring accepts its name, and returns
-    /// the ring's node and library. This node makes no new connections from then on.
+    /// Waits until this node should be renamed because a hash ring may accept its name, and
+    /// returns the ring's node and library. This node makes no new connections from then on.
     pub(crate) async fn ring_to_leave(&self) -> Option<(NodeName, Library)> {
         self.wait_for(|state| state.renames_for().is_some()).await;
         // Wait if a peer sees us, because it may still be handling our `nodeup`.

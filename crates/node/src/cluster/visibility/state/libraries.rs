@@ -5,7 +5,8 @@
 //! | visible nodes | hides from all new connections | it stops |
 //! | all nodes, in a hash ring | *avoids* its node: it does not connect | an answer has no ring |
 //!
-//! In both cases it closes its connection to a node that has the sign.
+//! In both cases it closes its connection to a node that has the sign. Beside a ring, a `join` with
+//! the default name starts again under another one.
 
 use std::time::Duration;
 
@@ -128,9 +129,9 @@ impl State {
         self.is_overruled(peer, nodes) || self.is_booting(now, peer)
     }
 
-    /// Queues the `warnings` about `node`.
+    /// Queues the `warnings` about `node`, unless they concern a name that is about to change.
     pub(in crate::cluster::visibility) fn warn(&mut self, node: &NodeName, warnings: Vec<Warning>) {
-        if !warnings.is_empty() {
+        if !warnings.is_empty() && self.renames_for.is_none() {
             self.actions.push_back(Action::Warn(node.clone(), warnings));
         }
     }
@@ -147,6 +148,15 @@ impl State {
             Some(ring) => self.avoid(now, node, *ring, signs.has_ring_for_hidden_node),
             None if signs.is_complete => self.stop_avoiding(node),
             None => {}
+        }
+        // Rename this node also for a ring that cannot be read. It most likely has the default
+        // lists, which accept our name and ignore the new one.
+        let rings = signs.rings.iter().map(|ring| ring.library);
+        if self.config.renames_for_rings
+            && let Some(library) = rings.chain(signs.unreadable.iter().copied()).next()
+        {
+            self.renames_for = Some((node.clone(), library));
+            self.leave();
         }
         let is_explained = matches!(self.why_hidden(), Some(Event::HiddenByLibrary { .. }));
         if let Some(&library) = signs.hides.first().filter(|_| !is_explained) {
@@ -170,10 +180,6 @@ impl State {
             accepts_hidden_node,
         };
         self.avoided.insert(node.clone(), avoided);
-        if self.config.renames_for_rings {
-            self.renames_for = Some((node.clone(), ring.library));
-            self.leave();
-        }
     }
 
     /// Notes that a handshake has shown the `creation` of `node`. Forgets its ring if it has
