@@ -126,7 +126,7 @@ impl Admission for ExEsdb {
                     // because `meet` tries again.
                     let action = Action::TakePlace(self.guest(node));
                     let budgets = gateways.ask(&gateways.nodes, action).await;
-                    self.log_protection(node, &budgets.unwrap_or_default());
+                    self.log_protection(&budgets.unwrap_or_default());
                 }
                 return Ok(Admitted(admitted));
             }
@@ -161,7 +161,7 @@ impl Admission for ExEsdb {
         Box::pin(async move {
             let budgets = ask_one(node, &peer.name, action).await.unwrap_or_default();
             if !peer.hidden {
-                self.log_protection(node, &budgets);
+                self.log_protection(&budgets);
             }
             let has_defect = budgets.iter().any(|(_, budget)| budget.defect().is_some());
             let (mut seen, node) = (self.seen.lock().unpoisoned(), peer.name.clone());
@@ -201,8 +201,8 @@ impl ExEsdb {
         Guest { name, protects }
     }
 
-    /// Logs once that the guest `node` protects nodes, if one of the `budgets` shows that.
-    fn log_protection(&self, node: &Runtime, budgets: &[(NodeName, Budget)]) {
+    /// Logs once that this guest protects nodes, if one of the `budgets` shows that.
+    fn log_protection(&self, budgets: &[(NodeName, Budget)]) {
         let mut budgets = budgets.iter();
         if self.protects
             && budgets.any(|(_, budget)| budget.is_protected || budget.pending_for.is_some())
@@ -211,8 +211,7 @@ impl ExEsdb {
                 true,
             )
         {
-            let nodes = "each ExESDB node and gateway where it is unset";
-            log!(warn, "{}", explanation::protection(node.name(), nodes));
+            log!(info, "{}", explanation::PROTECTING);
         }
     }
 
@@ -233,7 +232,7 @@ impl ExEsdb {
             gateways.ask(&gateways.nodes, Action::Protect(guest)),
             gateways.replicas(),
         )?;
-        self.log_protection(node, &budgets);
+        self.log_protection(&budgets);
         self.seen.lock().unpoisoned().had_defect |= !budgets.is_empty();
         // The guest must wait if the peer has just started and is still alone. Such a node is about
         // to meet the other nodes, and with them any guest that they already list.

@@ -10,14 +10,15 @@ use crate::cluster::Event;
 /// the running nodes.
 pub(in crate::cluster) fn defect_warning(way: &str) -> String {
     format!(
-        "set {FIX} in the environment of every ExESDB node and gateway: without it, only one guest \
-         can be visible, and four nodes that join or leave within 6 s can erase the store, unless \
-         a guest has protected each node since its start. Restart a node only by section 6 of \
+        "set {FIX} in the environment of every ExESDB node and gateway: without it, four nodes \
+         that join or leave within 6 s can erase the store, and only one guest can be visible. \
+         A visible guest protects each node once it has reached it, by setting :phoenix_pubsub, \
+         :name (--no-protect-exesdb turns this off). Restart a node only by section 6 of \
          docs/EXESDB.md. To fix the running nodes until they restart, {way}"
     )
 }
 
-/// Returns the line for the log which says that `guest` protects `nodes`.
+/// Returns the line that `nodes` log when `guest` protects them.
 pub(super) fn protection(guest: &NodeName, nodes: &str) -> String {
     format!(
         "the beamlink guest {guest} sets :phoenix_pubsub, :name to :ex_esdb_diagnostics on \
@@ -26,6 +27,10 @@ pub(super) fn protection(guest: &NodeName, nodes: &str) -> String {
          flag --no-protect-exesdb turns this off"
     )
 }
+
+/// The line that a guest logs when it first protects a node. [`defect_warning`] has the rest.
+pub(super) const PROTECTING: &str =
+    "protecting ExESDB: setting :phoenix_pubsub, :name to :ex_esdb_diagnostics where it is unset";
 
 impl Event {
     /// Writes the message of such an event, and nothing for any other.
