@@ -5,7 +5,10 @@ use std::time::Duration;
 use interop::BeamNode;
 
 use crate::beam::libraries::{GUEST, join, on_loopback, readiness};
-use crate::harness::{LIMIT, LONG_LIMIT, Loopback, lists};
+use crate::beam::protection::send_heartbeat;
+use crate::harness::{
+    LIMIT, LONG_LIMIT, Loopback, LoopbackGossip, is_event, lists, ready, start_strategy,
+};
 
 const ARRIVALS: &str = "Fixture.Libraries.arrivals()";
 const STAYING_AWAY: &str = "staying away from app@localhost until it has booted";
@@ -80,6 +83,24 @@ fn a_boot_that_never_ends_keeps_join_away_for_30_seconds() {
         member.wait_until(&on_app(ARRIVALS), "[nodeup: :visible]", LONG_LIMIT);
         let uptime = member.value(&on_app("elem(:erlang.statistics(:wall_clock), 0)"));
         assert!(uptime.parse::<u64>().unwrap() > 29_000, "{uptime}");
+    });
+}
+
+/// With a fixed port, no node can dial the hidden node, and our own dial waits for 30 s.
+#[test]
+#[ignore = "system"]
+fn join_with_a_fixed_port_returns_soon_after_a_crashed_boot() {
+    on_loopback(|host| {
+        let (member, gossip) = (booting(host, &["libring"]), LoopbackGossip::new(host));
+        let guest = ready(gossip.join(&["--dist-port", &interop::tcp().to_string()]));
+        send_heartbeat(&gossip, "app@localhost");
+        guest.wait_stderr(LIMIT, |line| line.contains(STAYING_AWAY));
+        member.kill9();
+        guest.wait_event(LIMIT, |event| is_event(event, "refused"));
+
+        let mut app = host.beams(&["app"]).remove(0);
+        start_strategy(&mut app, "Gossip", &gossip.config(""));
+        lists(&mut app, GUEST, LIMIT);
     });
 }
 

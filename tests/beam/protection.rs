@@ -227,6 +227,50 @@ fn a_guest_that_the_limit_hides_protects_but_one_that_a_library_hides_does_not()
     });
 }
 
+/// Sends one heartbeat of `node` to the guest that listens with `gossip`.
+pub(super) fn send_heartbeat(gossip: &LoopbackGossip, node: &str) {
+    let prefix = b"heartbeat::\x83t\0\0\0\x01w\x04nodew";
+    let heartbeat = [prefix, &[node.len() as u8][..], node.as_bytes()].concat();
+    let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
+    socket
+        .send_to(&heartbeat, ("127.0.0.1", gossip.port))
+        .unwrap();
+}
+
+#[test]
+fn join_warns_of_the_defect_once() {
+    beside_exesdb(|host, _node| {
+        let guest = join_exesdb(host, GUEST, &[]);
+        let warning = guest.wait_stderr(LONG_LIMIT, |line| line.contains("beamlink rpc"));
+        for words in ["erase the store", "--no-protect-exesdb", "ELIXIR_ERL_OPT"] {
+            assert!(warning.contains(words), "{warning}");
+        }
+        let log = guest.stderr();
+        let is_warning = |line: &&str| line.contains("WARN") && line.contains("ExESDB");
+        assert_eq!(Vec::from_iter(log.lines().filter(is_warning)), [warning]);
+    });
+}
+
+/// The failed dial of a node that has never been connected is repeated only after 30 s.
+#[test]
+#[ignore = "system"]
+fn a_node_that_restarts_before_it_has_listed_the_guest_is_protected_at_its_first_heartbeat() {
+    let host = Otp::chosen().and_then(|otp| Loopback::new(&otp, COOKIE, LONG_LIMIT));
+    on_ground(host, |host| {
+        let gossip = LoopbackGossip::new(&host);
+        let guest = ready(gossip.join(&[]));
+        for _ in 0..2 {
+            let options = host.beam_options("ex_esdb@localhost");
+            let mut node = BeamNode::start(options.env("FIXTURE_EXESDB", "on")).unwrap();
+            occupy(&mut node, ":beamlink_turn", "nil");
+            send_heartbeat(&gossip, "ex_esdb@localhost");
+            node.wait_until(SETTING, PROTECTED, LIMIT);
+            node.kill9();
+            guest.wait_event(LIMIT, |event| is_event(event, "refused"));
+        }
+    });
+}
+
 /// Our dial of a lost node comes only after 10 s.
 #[test]
 fn a_lost_node_is_protected_at_its_first_heartbeat() {
@@ -245,11 +289,7 @@ fn a_lost_node_is_protected_at_its_first_heartbeat() {
         guest.wait_event(LIMIT, |event| is_event(event, "nodedown"));
         lost.value("Application.delete_env(:phoenix_pubsub, :name)");
 
-        let heartbeat = b"heartbeat::\x83t\0\0\0\x01w\x04nodew\x0elost@localhost";
-        let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-        socket
-            .send_to(heartbeat, ("127.0.0.1", gossip.port))
-            .unwrap();
+        send_heartbeat(&gossip, "lost@localhost");
         let state = format!("{{{SETTING}, Node.list()}}");
         let protected = "{:ex_esdb_diagnostics, [:ex_esdb@localhost]}";
         lost.wait_until(&state, protected, Duration::from_secs(8));

@@ -104,7 +104,7 @@ pub(crate) struct Config {
     pub(crate) protects: bool,
     /// Whether this node [avoids the libraries](libraries) that would give work to it.
     pub(crate) avoids_libraries: bool,
-    /// Whether `join` restarts this node under another name if a hash ring accepts this one.
+    /// Whether `join` restarts this node under another name if a hash ring may accept this one.
     pub(crate) renames_for_rings: bool,
     /// Whether this node [stays away](boots) from a release that may be about to start a library.
     pub(crate) waits_for_boots: bool,
@@ -227,7 +227,8 @@ pub(super) struct State {
     restricting: HashSet<NodeName>,
     /// The nodes that have answered only a part of the question, and so may restrict guests.
     suspected: HashSet<NodeName>,
-    /// The discovered peers that were asked and have not connected since, and when they were.
+    /// The discovered peers that were asked, and when. A peer is removed once it connects, hangs
+    /// up or is seen booting, so that its next heartbeat can cause a new question.
     heard: HashMap<NodeName, Instant>,
     /// The peers that have refused a hidden connection, and under which name they did that last.
     refusing: HashMap<NodeName, AskAs>,
@@ -466,11 +467,14 @@ impl State {
         self.is_form_seen[usize::from(node.is_long())] |= node.is_of_member();
         self.ring_heard(node);
         // Beside ExESDB, ask a new or lost node now, because that protects it. Our dial comes only
-        // after a pause, in which the arrivals of other nodes could erase its replica.
-        let is_unchecked = !self.has_permission(node) && !self.avoids(node);
+        // after a pause, in which the arrivals of other nodes could erase its replica. Leave out
+        // a release whose boot we wait for, because it has no ExESDB.
+        let is_unchecked = !self.has_permission(node) && !self.is_booting(now, node);
         let must_protect = self.config.protects && is_unchecked && self.is_admitted();
         let is_wanted = (!self.is_decided() || must_protect) && node.is_of_member();
-        if !is_wanted || self.heard.contains_key(node) {
+        // Leave an avoided node to the questions about its ring, because that ring may give keys to
+        // the hidden node at each question.
+        if !is_wanted || self.avoids(node) || self.heard.contains_key(node) {
             return false;
         }
         // Count only the recent ones, because nodes with another cookie never connect, and would

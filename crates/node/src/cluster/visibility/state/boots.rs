@@ -55,6 +55,11 @@ impl State {
     /// Notes that `node` boots with this `library`, or that it does not.
     pub(super) fn note_boot(&mut self, now: Instant, node: &NodeName, library: Option<Library>) {
         self.boots.retain(|_, boot| boot.is_recent(now));
+        // Let the permission of an avoided node lapse if it boots. It has restarted since that
+        // answer, and is about to start its ring again.
+        if library.is_some() && self.avoids(node) {
+            self.lost(node);
+        }
         let waits = self.config.waits_for_boots && !self.phase_permits(node);
         let Some(library) = library.filter(|_| waits) else {
             self.boots.remove(node);
@@ -67,6 +72,8 @@ impl State {
         if self.phase != Phase::Waiting {
             self.obstacle = None;
         }
+        // Ask again at the next heartbeat. If the boot crashes, our own dial fails and waits 30 s.
+        self.heard.remove(node);
         let confirmed = now;
         self.boots.insert(node.clone(), Boot { library, confirmed });
     }

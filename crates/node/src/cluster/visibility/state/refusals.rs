@@ -59,7 +59,13 @@ impl State {
             self.hang_ups.clear();
         }
         *self.hang_ups.entry(peer.clone()).or_default() += 1;
-        self.hangs_up(peer)
+        let is_on_purpose = self.hangs_up(peer);
+        // Ask again at the next heartbeat, because the peer may have crashed. Its next run needs
+        // the protection at once.
+        if !is_on_purpose {
+            self.heard.remove(peer);
+        }
+        is_on_purpose
     }
 
     pub(super) fn hangs_up(&self, peer: &NodeName) -> bool {

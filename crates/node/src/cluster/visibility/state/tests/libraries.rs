@@ -134,3 +134,53 @@ fn a_new_release_that_boots_counts_as_returning_even_if_it_refuses_the_hidden_no
     ask(&mut state, now, "p", &booting(&[]));
     assert!(!state.permits(&name("shop")) && state.accepts_unasked(now, &name("shop")));
 }
+
+#[test]
+fn a_release_is_asked_at_its_next_heartbeat_after_each_answer_that_shows_its_boot() {
+    let ((mut state, now), shop) = (restarted(), name("shop"));
+    for _ in 0..2 {
+        assert!(state.heard(now, &shop) && !state.heard(now, &shop));
+        ask(&mut state, now, "shop", &booting(&[]));
+    }
+    // A heartbeat causes no question while the guest avoids the ring that the boot has started.
+    ask(&mut state, now, "shop", &ring());
+    assert!(!state.heard(now, &shop));
+}
+
+#[test]
+fn a_release_that_boots_is_not_asked_for_its_protection() {
+    let ((mut state, now), shop) = (restarted(), name("shop"));
+    state.restrict(&[name("store")], |_| true);
+    state.answered(now, now, &name("p"), admitted());
+    ask(&mut state, now, "shop", &booting(&[]));
+    assert!(!state.heard(now, &shop));
+    assert!(state.heard(now + GUARD, &shop));
+}
+
+#[test]
+fn a_guest_waits_for_the_boot_of_a_release_whose_ring_it_has_avoided() {
+    let ((mut state, now), shop) = (restarted(), name("shop"));
+    ask(&mut state, now, "p", &ring());
+    assert!(state.permits(&name("p")) && state.avoids(&shop));
+    ask(&mut state, now, "p", &booting(&[]));
+    assert!(state.is_booting(now, &shop) && !state.permits(&shop));
+    ask(&mut state, now, "p", &signs(&[]));
+    assert!(state.permits(&shop));
+}
+
+#[test]
+fn beside_a_ring_that_cannot_be_read_the_default_name_changes_and_another_gets_a_warning() {
+    let unreadable = Signs {
+        unreadable: vec![Library::Cachex],
+        ..signs(&[])
+    };
+    for renames_for_rings in [false, true] {
+        let (mut state, now) = restarted();
+        state.config.renames_for_rings = renames_for_rings;
+        ask(&mut state, now, "p", &unreadable);
+        assert_eq!(state.renames_for().is_some(), renames_for_rings);
+        assert_eq!(state.permits(&name("shop")), !renames_for_rings);
+        let has_warned = matches!(state.poll(now), Some(Action::Warn(..)));
+        assert_eq!(has_warned, !renames_for_rings);
+    }
+}

@@ -115,3 +115,14 @@ fn beside_exesdb_a_new_or_lost_member_is_asked_once_until_it_has_connected() {
     assert!(!state.heard(now + HEARD_PERIOD, &name("forged0")));
     assert!(state.heard(now + HEARD_PERIOD, &name("real")));
 }
+
+#[test]
+fn a_peer_that_hangs_up_is_asked_at_its_next_heartbeat_unless_it_does_so_on_purpose() {
+    let ((mut state, now), peer) = (restarted(), name("store"));
+    assert!(state.heard(now, &peer));
+    for is_on_purpose in [false, false, true] {
+        assert!(!state.heard(now, &peer));
+        assert_eq!(state.hung_up(&peer), is_on_purpose);
+        assert_eq!(state.heard(now, &peer), !is_on_purpose);
+    }
+}
