@@ -8,19 +8,25 @@
 //! 2. Each peer lists the guest about as soon as it lists one that has just started.
 //! 3. Each peer that answers lists the guest if it would list a BEAM of that name.
 //!
-//! `HISTORIES=100000` sets the number of histories. `HISTORY=N` runs only the one with that seed,
-//! and prints what happens.
+//! A history with a hash ring runs twice: for a `join` with a name of its own, and for one with the
+//! default name, which renames itself.
+//!
+//! `HISTORIES=50000` sets the number of seeds. `HISTORY=N` runs only that seed, and prints what
+//! happens.
 
 mod guest;
 mod history;
+mod rule;
 mod witness;
 mod world;
 
 use std::collections::BTreeMap;
+use std::io::Write as _;
 use std::sync::LazyLock;
 
 use self::guest::Guest;
-use self::history::{History, Millis, Sign, Silence, Source};
+use self::history::{History, Millis, Name, Sign, Silence, Source};
+use self::rule::Rule;
 use self::world::World;
 
 /// How much later a peer may list the guest than it would list a newly started one.
@@ -35,6 +41,10 @@ const NEVER: Millis = 280_000;
 /// may hide.
 const PATIENT: Millis = 450_000;
 
+/// Seeds with what the first thousand lack: a hidden guest reappears beside ExESDB, a silent peer
+/// restarts during a question, and an avoided release restarts.
+const RARE: [u64; 3] = [1_410, 11_710, 20_545];
+
 static TRACED: LazyLock<Option<u64>> = LazyLock::new(|| variable("HISTORY"));
 
 fn variable(name: &str) -> Option<u64> {
@@ -47,10 +57,27 @@ fn is_traced() -> bool {
 
 #[test]
 fn nothing_in_its_past_keeps_a_node_out_of_its_cluster() {
-    let seeds = match *TRACED {
-        Some(seed) => seed..seed + 1,
-        None => 0..variable("HISTORIES").unwrap_or(1_000),
-    };
+    let count = variable("HISTORIES").unwrap_or(1_000);
+    let rare = RARE.into_iter().filter(|seed| *seed >= count);
+    match *TRACED {
+        Some(seed) => check([seed], |_| true),
+        None => check((0..count).chain(rare), |_| true),
+    }
+}
+
+/// It ignores the other rules, because a guest is late or stays out in about one history of 5,000.
+#[test]
+#[ignore = "long"]
+fn no_history_from_a_random_seed_harms_exesdb_or_a_library() {
+    let first = u64::from(rand::random::<u32>());
+    let seeds = first..first + variable("HISTORIES").unwrap_or(50_000);
+    // Write past the test harness, which shows the output of `eprintln!` only after a failure.
+    writeln!(std::io::stderr(), "the histories have the seeds {seeds:?}").unwrap();
+    check(seeds, Rule::protects_cluster);
+}
+
+/// Runs the histories of `seeds`, and fails if one breaks a rule that `counts`.
+fn check(seeds: impl IntoIterator<Item = u64>, counts: impl Fn(Rule) -> bool) {
     let mut failures = BTreeMap::<_, Vec<u64>>::new();
     for seed in seeds {
         let history = History::generate(seed);
@@ -61,19 +88,29 @@ fn nothing_in_its_past_keeps_a_node_out_of_its_cluster() {
                 history.has_fixed_port, history.before
             );
         }
-        if let Err(failure) = judge(&history) {
-            failures.entry(failure).or_default().push(seed);
+        let default_name = history.has_ring().then_some(Name::Default);
+        for name in [Name::Own].into_iter().chain(default_name) {
+            if let Err(rule) = judge(&history, name)
+                && counts(rule)
+            {
+                failures.entry((rule, name)).or_default().push(seed);
+            }
         }
     }
-    let lines = failures.iter().map(|(failure, seeds)| {
-        let first = &seeds[..seeds.len().min(8)];
-        format!("{failure}: {} histories, such as {first:?}\n", seeds.len())
+    let lines = failures.iter().map(|((rule, name), seeds)| {
+        let (count, first) = (seeds.len(), &seeds[..seeds.len().min(8)]);
+        format!("{rule} (name: {name:?}): {count} histories, such as {first:?}\n")
     });
     assert!(failures.is_empty(), "{}", String::from_iter(lines));
 }
 
-fn judge(history: &History) -> Result<(), &'static str> {
-    let mut guest = Guest::start(World::new(history), history.is_long, history.is_name_open);
+/// Runs `history` for a guest that starts under `name`. Returns the gravest rule that it breaks.
+fn judge(history: &History, name: Name) -> Result<(), Rule> {
+    if is_traced() {
+        eprintln!("a guest with the name {name:?}:");
+    }
+    let world = World::new(history, name);
+    let mut guest = Guest::start(world, history.is_long, history.is_name_open);
     for (pause, change) in &history.changes {
         guest.run(guest.world.now + pause, |_| false);
         guest.suffer(*change);
@@ -82,21 +119,24 @@ fn judge(history: &History) -> Result<(), &'static str> {
     // Run for `SOON` even if all peers list the guest, because it may still have to hide or to
     // change its name.
     guest.run(last_change.now + SOON, |_| false);
-    let is_in = |guest: &Guest<'_>| (0..history.peers.len()).all(|at| !is_missed(guest, at));
+    let is_in = |guest: &Guest<'_>| {
+        !guest.is_renaming() && (0..history.peers.len()).all(|at| !is_missed(guest, at))
+    };
     guest.run(last_change.now + NEVER, is_in);
     if (0..history.peers.len()).any(|at| guest.world.silence(at).is_some()) {
         guest.run(last_change.now + PATIENT, |_| false);
     }
+    let gets_work = (0..history.peers.len()).any(|at| gets_work(&guest, at));
+    let must_rename = guest.world.name == Name::Default && guest.witness.has_met_ring();
+    guest.witness.check(!gets_work, Rule::GetsWork);
+    guest.witness.check(!must_rename, Rule::KeepsDefaultName);
     if let Some(rule) = guest.witness.broken_rule {
         return Err(rule);
     }
-    if (0..history.peers.len()).any(|at| gets_work(&guest, at)) {
-        return Err("it stays connected to a library that gives it work");
-    }
     if let Some(at) = (0..history.peers.len()).find(|at| is_missed(&guest, *at)) {
         return Err(match listed_if_new(&guest, &last_change, at) {
-            Some(_) => "it stays out, although a new guest gets in",
-            None => "it stays out, although a BEAM gets in",
+            Some(_) => Rule::OutUnlikeNewGuest,
+            None => Rule::OutUnlikeBeam,
         });
     }
     // Compare the guest with a new one, unless it has restarted under another name since the last
@@ -110,7 +150,7 @@ fn judge(history: &History) -> Result<(), &'static str> {
             && let Some(new) = listed_if_new(&guest, &last_change, at)
             && link.since > deadline(&guest, at, new)
         {
-            return Err("it is listed later than a new guest");
+            return Err(Rule::Late);
         }
     }
     Ok(())

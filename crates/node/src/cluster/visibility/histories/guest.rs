@@ -12,7 +12,8 @@ use rand::{RngExt as _, SeedableRng as _};
 use tokio::time::Instant;
 
 use self::asking::{Purpose, Task};
-use super::history::{Change, Millis, Peer, START, Source, name};
+use super::history::{Change, Millis, Name, Peer, START, Source, name};
+use super::rule::Rule;
 use super::witness::Witness;
 use super::world::{Link, World};
 use crate::NodeName;
@@ -40,6 +41,8 @@ enum Timer {
     Watch(usize),
     /// The guest leaves a peer because of its sign.
     Close(usize),
+    /// The guest starts again under the name that rings ignore.
+    Rename,
 }
 
 pub(super) struct Guest<'a> {
@@ -63,7 +66,11 @@ impl<'a> Guest<'a> {
     pub(super) fn start(mut world: World<'a>, is_long: bool, is_name_open: bool) -> Guest<'a> {
         let (history, started, epoch) = (world.history, world.now, Instant::now());
         world.links.fill(None);
-        let own = name("zz_maint_own", is_long);
+        let own = match world.name {
+            Name::Own => name("zz_maint_own", is_long),
+            Name::Default => name("zz_maint_beamlink", is_long),
+            Name::RingSafe => name("remsh_maint_beamlink", is_long),
+        };
         let config = Config {
             free_at: epoch + Duration::from_secs(10),
             is_exempt: false,
@@ -72,7 +79,7 @@ impl<'a> Guest<'a> {
             is_name_open,
             protects: history.protects,
             avoids_libraries: history.avoids_libraries,
-            renames_for_rings: false,
+            renames_for_rings: world.name == Name::Default,
             waits_for_boots: true,
         };
         let mut guest = Guest {
@@ -189,11 +196,11 @@ impl<'a> Guest<'a> {
         if let Some(beam) = self.state.renames_like() {
             let is_settled = self.witness.was_connected_to_beam || self.started != START;
             let is_long = beam.is_long();
-            self.note(format_args!("restarts under another name"));
-            *self = Guest::start(self.world.clone(), is_long, false);
-            self.witness
-                .check(!is_settled, "a settled name has changed");
-            return;
+            self.witness.check(!is_settled, Rule::ChangesSettledName);
+            return self.restart(is_long);
+        }
+        if self.state.renames_for().is_some() && !self.is_renaming() {
+            self.set(self.time_to_leave(), Timer::Rename);
         }
         while let Some(order) = self.state.poll(self.instant()) {
             self.note(format_args!("{order:?}"));
@@ -206,7 +213,7 @@ impl<'a> Guest<'a> {
                 Order::Hide(_) => {
                     let witness = &mut self.witness;
                     let has_reason = witness.has_met_exesdb() || witness.has_met_hiding_sign();
-                    witness.check(has_reason, "it hides although it has met no ExESDB or sign");
+                    witness.check(has_reason, Rule::HidesWithoutReason);
                 }
                 Order::Explain(_) | Order::WarnOfForm(_) | Order::Warn(..) => {}
                 Order::Close(node) => self.close_when_safe(self.number(&node)),
@@ -232,6 +239,21 @@ impl<'a> Guest<'a> {
             self.set(0, Timer::Heartbeat);
         }
         self.is_announced = is_announced;
+    }
+
+    /// Leaves all peers, and starts again with the name of the world, in the given form.
+    fn restart(&mut self, is_long: bool) {
+        self.note(format_args!("restarts under another name"));
+        for at in self.connected() {
+            self.lose(at, DownReason::Disconnect);
+        }
+        // An admission holds only for the name that has got it.
+        for cluster in &mut self.world.clusters {
+            cluster.admitted_at = None;
+        }
+        let broken_rule = self.witness.broken_rule;
+        *self = Guest::start(self.world.clone(), is_long, false);
+        self.witness.broken_rule = broken_rule;
     }
 
     fn start_hidden_node(&mut self) {
@@ -279,6 +301,10 @@ impl<'a> Guest<'a> {
             Timer::Survey(at) => self.survey(at),
             Timer::Watch(at) => self.watch_libraries(at),
             Timer::Close(at) => self.lose(at, DownReason::AvoidsLibrary),
+            Timer::Rename => {
+                self.world.name = Name::RingSafe;
+                self.restart(self.own.is_long());
+            }
         }
     }
 
@@ -450,7 +476,7 @@ impl<'a> Guest<'a> {
         let of_connection = [Timer::Watch(at), Timer::Close(at)];
         self.timers
             .retain(|(_, timer)| !of_connection.contains(timer));
-        self.witness.lost(at, link.since, self.world.now);
+        self.witness.lost(at, link.since, self.world.now, reason);
         self.membership
             .disconnected(self.uptime(), &peer.name, reason);
         if !link.is_hidden {

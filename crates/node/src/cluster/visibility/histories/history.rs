@@ -29,6 +29,17 @@ pub(super) enum Source {
     Given,
 }
 
+/// The name of the guest, as hash rings see it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Name {
+    /// The user has chosen it, so it never changes. Each ring accepts it.
+    Own,
+    /// Each ring accepts it, and `join` then starts again under the next one.
+    Default,
+    /// Only the rings that accept the hidden node accept it.
+    RingSafe,
+}
+
 /// What keeps a peer from answering.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Silence {
@@ -45,6 +56,13 @@ pub(super) enum Silence {
 pub(super) enum Sign {
     Hides,
     Ring { accepts_hidden_node: bool },
+}
+
+impl Sign {
+    /// A ring with the default lists, which ignore the names that begin with `remsh`.
+    pub(super) const DEFAULT_RING: Sign = Sign::Ring {
+        accepts_hidden_node: false,
+    };
 }
 
 /// A library that a release has loaded.
@@ -109,6 +127,8 @@ pub(super) struct History {
     pub(super) protects: bool,
     /// Whether the guest asks each lost peer again, which may have gained a library.
     pub(super) avoids_libraries: bool,
+    /// Whether a `join` with the default name can read the rings that have the default lists.
+    pub(super) reads_rings: bool,
     pub(super) peers: Vec<Peer>,
     /// What has happened long before the guest starts.
     pub(super) before: Vec<Change>,
@@ -184,6 +204,7 @@ impl History {
             has_fixed_port: rng.random_bool(0.2),
             protects: rng.random_bool(0.8),
             avoids_libraries: rng.random_bool(0.7),
+            reads_rings: true,
             peers,
             before,
             changes,
@@ -194,7 +215,14 @@ impl History {
                 peer.library = rng.random_bool(0.6).then(|| library(rng));
             }
         }
+        // Draw new properties last, so that each seed keeps the rest of its history.
+        history.reads_rings = rng.random_bool(0.7);
         history
+    }
+
+    pub(super) fn has_ring(&self) -> bool {
+        let mut signs = self.peers.iter().filter_map(|peer| peer.library?.sign);
+        signs.any(|sign| sign != Sign::Hides)
     }
 }
 

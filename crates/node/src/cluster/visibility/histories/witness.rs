@@ -2,8 +2,9 @@
 //! the guest later.
 
 use super::history::{Millis, Sign};
+use super::rule::Rule;
 use super::world::World;
-use crate::cluster::{Direction, RefusalKind};
+use crate::cluster::{Direction, DownReason, RefusalKind};
 
 /// How long an admission is valid unless a node lists the guest.
 const ARRIVAL: Millis = 7_000;
@@ -19,7 +20,10 @@ pub(super) struct Past {
     /// Whether the guest was told that the peer runs ExESDB.
     pub(super) is_exesdb: bool,
     pub(super) lost_at: Millis,
-    /// When the guest last protected the peer. `None` after a lost connection.
+    /// Whether a hidden connection to the peer broke, and no question to it has ended since.
+    pub(super) has_hung_up: bool,
+    /// When the guest last protected the peer. `None` after a lost connection, unless the guest has
+    /// closed that to become visible.
     protected_at: Option<Millis>,
     /// How many connections in a row have lasted for less than a minute, with no sign that the
     /// peer was down between them.
@@ -53,7 +57,8 @@ pub(super) struct Witness {
     pub(super) peers: Vec<Past>,
     /// Whether the guest was ever connected to a peer that could show that it is a BEAM.
     pub(super) was_connected_to_beam: bool,
-    pub(super) broken_rule: Option<&'static str>,
+    /// The gravest rule that the guest has broken.
+    pub(super) broken_rule: Option<Rule>,
 }
 
 impl Witness {
@@ -66,8 +71,14 @@ impl Witness {
         }
     }
 
-    pub(super) fn check(&mut self, holds: bool, rule: &'static str) {
-        self.broken_rule = self.broken_rule.or((!holds).then_some(rule));
+    pub(super) fn check(&mut self, holds: bool, rule: Rule) {
+        if holds {
+            return;
+        }
+        if super::is_traced() {
+            eprintln!("BROKEN: {rule}");
+        }
+        self.broken_rule = Some(self.broken_rule.map_or(rule, |broken| broken.min(rule)));
     }
 
     /// Checks the guest's decision to make or accept a visible connection with the peer `at`.
@@ -90,17 +101,18 @@ impl Witness {
                 true => by == Direction::Inbound,
                 false => !world.history.has_fixed_port,
             };
-        let is_excused = !can_be_asked && has_waited && !self.peers[at].is_exesdb;
+        // The manual names this limit: a hidden connection broke, and the peer has dialled since.
+        let has_hung_up = self.peers[at].has_hung_up && by == Direction::Inbound;
+        let is_excused = (!can_be_asked || has_hung_up) && has_waited && !self.peers[at].is_exesdb;
         let is_safe = !peer.has_defect || is_admitted || is_excused;
-        self.check(is_safe, "it is visible to ExESDB without an admission");
+        self.check(is_safe, Rule::Unadmitted);
         // Only a restart within `ARRIVAL` of the last answer may go unnoticed.
         let is_recent = |protected_at| now <= protected_at + ARRIVAL;
         let is_protected = self.peers[at].protected_at.is_some_and(is_recent);
         // A returning peer that cannot be asked is protected only after its own dial.
         let is_unaskable = !can_be_asked && by == Direction::Inbound;
         let needs_protection = world.history.protects && self.peers[at].is_exesdb && !is_unaskable;
-        let rule = "it is visible to ExESDB before it has protected that node";
-        self.check(is_protected || !needs_protection, rule);
+        self.check(is_protected || !needs_protection, Rule::Unprotected);
     }
 
     /// Notes that the guest has read the signs of the peer `at`.
@@ -128,18 +140,20 @@ impl Witness {
             Some(sign) => sign == Sign::Hides && is_hidden,
             None => true,
         };
-        self.check(is_harmless, "it connects although it has seen a sign");
+        self.check(is_harmless, Rule::IgnoresSign);
         let boots = world.now < world.booted_at(at) && self.peers[at].boot == world.creation(at);
         let dials = by == Direction::Outbound && !is_hidden;
-        self.check(
-            !(boots && dials),
-            "it dials a release that it has seen booting",
-        );
+        self.check(!(boots && dials), Rule::DialsBootingRelease);
     }
 
     pub(super) fn has_met_hiding_sign(&self) -> bool {
         let mut peers = self.peers.iter();
         peers.any(|past| matches!(past.sign, Some((Sign::Hides, _))))
+    }
+
+    pub(super) fn has_met_ring(&self) -> bool {
+        let mut peers = self.peers.iter();
+        peers.any(|past| matches!(past.sign, Some((Sign::Ring { .. }, _))))
     }
 
     pub(super) fn protected(&mut self, peers: &[usize], now: Millis) {
@@ -163,9 +177,12 @@ impl Witness {
         past.was_connected = true;
     }
 
-    pub(super) fn lost(&mut self, at: usize, since: Millis, now: Millis) {
+    pub(super) fn lost(&mut self, at: usize, since: Millis, now: Millis, reason: DownReason) {
         let past = &mut self.peers[at];
-        (past.lost_at, past.protected_at) = (now, None);
+        past.lost_at = now;
+        if reason != DownReason::BecomesVisible {
+            past.protected_at = None;
+        }
         past.short_connections = match now - since {
             0..60_000 => past.short_connections + 1,
             _ => 1,

@@ -1,6 +1,6 @@
 //! The peers at one moment, and the rules of ExESDB as they see them.
 
-use super::history::{CLUSTERS, Change, History, Loaded, Millis, START, Sign, Silence, name};
+use super::history::{CLUSTERS, Change, History, Loaded, Millis, Name, START, Sign, Silence, name};
 use crate::NodeName;
 use crate::cluster::{Event, Library, Ring, Signs};
 
@@ -30,6 +30,8 @@ pub(super) struct Cluster {
 pub(super) struct World<'a> {
     pub(super) history: &'a History,
     pub(super) now: Millis,
+    /// The name that the guest has now.
+    pub(super) name: Name,
     pub(super) runs: Vec<Option<Run>>,
     pub(super) clusters: [Cluster; CLUSTERS],
     /// For each peer, whether the guest is connected, and whether it is hidden.
@@ -43,10 +45,11 @@ pub(super) struct Link {
 }
 
 impl<'a> World<'a> {
-    pub(super) fn new(history: &'a History) -> World<'a> {
+    pub(super) fn new(history: &'a History, name: Name) -> World<'a> {
         let mut world = World {
             history,
             now: 0,
+            name,
             runs: vec![None; history.peers.len()],
             clusters: Default::default(),
             links: vec![None; history.peers.len()],
@@ -131,8 +134,13 @@ impl<'a> World<'a> {
         self.library(peer).map_or(0, |(_, booted_at)| booted_at)
     }
 
-    /// Returns the sign that `peer` shows now.
+    /// Returns the sign that `peer` shows now for the name of the guest.
     pub(super) fn sign(&self, peer: usize) -> Option<Sign> {
+        let ignores_guest = |sign| sign == Sign::DEFAULT_RING && self.name == Name::RingSafe;
+        (self.sign_for_any_name(peer)).filter(|sign| !ignores_guest(*sign))
+    }
+
+    fn sign_for_any_name(&self, peer: usize) -> Option<Sign> {
         let (library, booted_at) = self.library(peer)?;
         library.sign.filter(|_| self.now >= booted_at)
     }
@@ -148,7 +156,11 @@ impl<'a> World<'a> {
             boots_with: (self.now < self.booted_at(peer)).then_some(Library::Libring),
             ..Signs::default()
         };
+        let is_readable = self.history.reads_rings || self.name == Name::Own;
         match self.sign(peer) {
+            _ if !is_readable && self.sign_for_any_name(peer) == Some(Sign::DEFAULT_RING) => {
+                signs.unreadable.push(Library::Libring);
+            }
             Some(Sign::Hides) => signs.hides.push(Library::Horde),
             Some(Sign::Ring {
                 accepts_hidden_node,
@@ -156,7 +168,7 @@ impl<'a> World<'a> {
                 signs.has_ring_for_hidden_node = accepts_hidden_node;
                 signs.rings.push(Ring {
                     library: Library::Libring,
-                    ignores_safe_name: true,
+                    ignores_safe_name: !accepts_hidden_node,
                     creation: self.creation(peer).unwrap(),
                 });
             }

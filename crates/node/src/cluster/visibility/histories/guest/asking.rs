@@ -12,6 +12,7 @@ use super::Guest;
 use crate::NodeName;
 use crate::cluster::visibility::asking::SECOND_HAND;
 use crate::cluster::visibility::histories::history::{Millis, Sign, Silence};
+use crate::cluster::visibility::histories::rule::Rule;
 use crate::cluster::visibility::state::{AskAs, Next, PeerAnswer};
 use crate::cluster::visibility::{ANSWER, ATTEMPTS, LATE_ANSWER, REACH, is_refusal, kind_of};
 use crate::cluster::{Direction, RefusalKind};
@@ -161,7 +162,7 @@ impl Guest<'_> {
         }
         match self.state.permits(&peer.name) || self.state.is_ring_confirmed(begun, &peer.name) {
             true => self.finish(task, Ok(())),
-            false => self.wait(task, peer.latency, Step::Connect),
+            false => self.dial_hidden(task, 0),
         }
     }
 
@@ -177,15 +178,22 @@ impl Guest<'_> {
         }
     }
 
-    fn hidden_connection_up(&mut self, mut task: Task) {
-        if task.purpose == Purpose::Ring && task.name == AskAs::HiddenNode {
+    /// Opens a hidden connection after `pause`. The witness judges that decision now, because the
+    /// guest cannot take back a dial when another answer arrives during it.
+    fn dial_hidden(&mut self, task: Task, pause: Millis) {
+        let is_about_ring = task.purpose == Purpose::Ring && task.name == AskAs::HiddenNode;
+        if is_about_ring && self.reach(task.peer).is_ok() {
             let ring = Sign::Ring {
                 accepts_hidden_node: true,
             };
             let is_harmless = self.witness.known_sign(&self.world, task.peer) != Some(ring);
-            self.witness
-                .check(is_harmless, "it asks a ring that accepts the hidden node");
+            self.witness.check(is_harmless, Rule::AsksRing);
         }
+        let delay = pause + self.peer(task.peer).latency;
+        self.wait(task, delay, Step::Connect);
+    }
+
+    fn hidden_connection_up(&mut self, mut task: Task) {
         if !std::mem::replace(&mut task.is_asking, true) {
             self.state.begin_asking(&self.peer(task.peer).name);
         }
@@ -244,13 +252,15 @@ impl Guest<'_> {
             },
             Step::Ask if peer.closes_hidden || !is_running => {
                 task.closings += 1;
+                self.witness.peers[task.peer].has_hung_up = true;
+                if self.state.is_booting(self.instant(), &peer.name) {
+                    return self.finish(task, Ok(()));
+                }
                 let is_on_purpose = self.state.hung_up(&peer.name);
                 match task.purpose {
                     Purpose::Caller if is_on_purpose => self.skip_closing_peer(task),
                     Purpose::Caller => self.finish(task, Ok(())),
-                    _ if task.closings < ATTEMPTS => {
-                        self.wait(task, pause + peer.latency, Step::Connect);
-                    }
+                    _ if task.closings < ATTEMPTS => self.dial_hidden(task, pause),
                     _ if task.name == AskAs::OwnName => self.skip_closing_peer(task),
                     _ => self.finish(task, Err(handshake_error(HandshakeError::NotAllowed))),
                 }
@@ -288,8 +298,7 @@ impl Guest<'_> {
         }
         let is_expected = self.state.is_decided() && self.state.is_booting(now, name);
         let waits_in_vain = is_expected && self.state.accepts(now, name) && !self.state.is_asking();
-        self.witness
-            .check(!waits_in_vain, "it stalls the dial of a release that boots");
+        self.witness.check(!waits_in_vain, Rule::StallsBoot);
         task.unasked_at = Millis::MAX;
         self.tasks.push(task);
     }
@@ -340,7 +349,9 @@ impl Guest<'_> {
         }
         let (now, kind) = (self.instant(), result.as_ref().err().map(kind_of));
         match (task.purpose, result) {
-            (Purpose::Dial, Ok(())) if self.state.avoids(name) => self.fail(at, RefusalKind::Ring),
+            (Purpose::Dial, Ok(())) if let Err(error) = self.state.check_dial(&self.own, name) => {
+                self.fail(at, kind_of(&error));
+            }
             (Purpose::Dial, Ok(())) if self.state.is_booting(self.instant(), name) => {
                 let pause = self.rng.random_range(300..600);
                 self.wait(self.task(at, Purpose::Dial), pause, Step::Boot);
@@ -445,6 +456,7 @@ impl Guest<'_> {
     fn answered(&mut self, at: usize, begun: Instant, answer: PeerAnswer) -> Next {
         let name = &self.peer(at).name;
         self.note(format_args!("{name} answers {answer:?}"));
+        self.witness.peers[at].has_hung_up = false;
         self.state.answered(self.instant(), begun, name, answer)
     }
 

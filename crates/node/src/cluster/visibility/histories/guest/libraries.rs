@@ -2,6 +2,7 @@
 
 use super::asking::Purpose;
 use super::{Guest, Timer};
+use crate::cluster::visibility::histories::history::{CLUSTERS, Millis};
 use crate::cluster::visibility::state::AskAs;
 
 impl Guest<'_> {
@@ -42,6 +43,26 @@ impl Guest<'_> {
             Some(_) if self.state.avoids(&self.peer(at).name) => self.set(0, Timer::Close(at)),
             _ => {}
         }
+    }
+
+    /// Returns whether the guest is about to start again because of a ring.
+    pub(in crate::cluster::visibility::histories) fn is_renaming(&self) -> bool {
+        self.timers.iter().any(|(_, timer)| *timer == Timer::Rename)
+    }
+
+    /// Returns for how long the guest stays before it starts again: a second if a peer sees it, and
+    /// up to 7 s more until ExESDB is quiet.
+    pub(super) fn time_to_leave(&self) -> Millis {
+        let world = &self.world;
+        if !(0..world.links.len()).any(|at| world.is_visible_to(at)) {
+            return 0;
+        }
+        let listing = (0..CLUSTERS).filter(|cluster| world.lists_guest(*cluster));
+        let quiet_at = listing
+            .map(|cluster| world.clusters[cluster].quiet_at)
+            .max();
+        let wait = quiet_at.unwrap_or(0).saturating_sub(world.now);
+        wait.clamp(1_000, 8_000)
     }
 
     pub(super) fn ask_about_ring(&mut self, at: usize) {
