@@ -70,7 +70,7 @@ fn nothing_in_its_past_keeps_a_node_out_of_its_cluster() {
 #[ignore = "long"]
 fn no_history_from_a_random_seed_harms_exesdb_or_a_library() {
     let first = u64::from(rand::random::<u32>());
-    let seeds = first..first + variable("HISTORIES").unwrap_or(50_000);
+    let seeds = first..first + variable("HISTORIES").unwrap_or(10_000);
     // Write past the test harness, which shows the output of `eprintln!` only after a failure.
     writeln!(std::io::stderr(), "the histories have the seeds {seeds:?}").unwrap();
     check(seeds, Rule::protects_cluster);

@@ -20,8 +20,8 @@ pub(super) struct Past {
     /// Whether the guest was told that the peer runs ExESDB.
     pub(super) is_exesdb: bool,
     pub(super) lost_at: Millis,
-    /// Whether a hidden connection to the peer broke, and no question to it has ended since.
-    pub(super) has_hung_up: bool,
+    /// How many hidden connections to the peer broke since a question to it last ended.
+    pub(super) hang_ups: usize,
     /// When the guest last protected the peer. `None` after a lost connection, unless the guest has
     /// closed that to become visible.
     protected_at: Option<Millis>,
@@ -101,8 +101,10 @@ impl Witness {
                 true => by == Direction::Inbound,
                 false => !world.history.has_fixed_port,
             };
-        // The manual names this limit: a hidden connection broke, and the peer has dialled since.
-        let has_hung_up = self.peers[at].has_hung_up && by == Direction::Inbound;
+        // Excuse two limits that the manual states: the peer dials after a hidden connection broke,
+        // or three broke in a row. A guest cannot tell such crashes from a peer that closes them.
+        let hang_ups = self.peers[at].hang_ups;
+        let has_hung_up = hang_ups >= 3 || hang_ups > 0 && by == Direction::Inbound;
         let is_excused = (!can_be_asked || has_hung_up) && has_waited && !self.peers[at].is_exesdb;
         let is_safe = !peer.has_defect || is_admitted || is_excused;
         self.check(is_safe, Rule::Unadmitted);

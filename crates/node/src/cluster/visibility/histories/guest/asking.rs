@@ -252,7 +252,7 @@ impl Guest<'_> {
             },
             Step::Ask if peer.closes_hidden || !is_running => {
                 task.closings += 1;
-                self.witness.peers[task.peer].has_hung_up = true;
+                self.witness.peers[task.peer].hang_ups += 1;
                 if self.state.is_booting(self.instant(), &peer.name) {
                     return self.finish(task, Ok(()));
                 }
@@ -456,7 +456,7 @@ impl Guest<'_> {
     fn answered(&mut self, at: usize, begun: Instant, answer: PeerAnswer) -> Next {
         let name = &self.peer(at).name;
         self.note(format_args!("{name} answers {answer:?}"));
-        self.witness.peers[at].has_hung_up = false;
+        self.witness.peers[at].hang_ups = 0;
         self.state.answered(self.instant(), begun, name, answer)
     }
 
