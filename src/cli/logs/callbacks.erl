@@ -63,21 +63,18 @@ AdmitLarge = fun(#{level := Level} = Event) ->
     end
 end,
 
-% Returns a fun for sys:replace_state/2. Inside the logger process, no other change can come between
-% reading and writing. Ours are added only while there is a hub, and removed only if there is none.
-% add_primary_filter/2 would put them before the node's own filters, which may hide secrets, and
-% logger_config:set/3 would copy the keys of all persistent terms to the logger's heap.
-ChangeFilters = fun(Ours, Leaving) ->
+ChangeFilters = script:include("../../../crates/node/src/otp/logger/change_filters.hrl"),
+% Returns a fun for sys:replace_state/2 of the logger process. Ours are added only while there is a
+% hub, and removed only if there is none. add_primary_filter/2 would put them before the node's own
+% filters, which may hide secrets.
+SetFilters = fun(Ours, Leaving) ->
     fun(State) ->
         whereis(beamlink_logs_v1) =:= Leaving andalso unregister(beamlink_logs_v1),
-        {ok, #{filters := Filters} = Config} = logger_config:get(logger, primary),
-        Changed = Config#{filters := lists:keydelete(beamlink_logs, 1, Filters) ++ Ours},
-        is_pid(whereis(beamlink_logs_v1)) =:= (Ours =/= [])
-            andalso (ets:update_element(logger, '$primary_config$', {2, Changed})
-                     orelse logger_config:set(logger, primary, Changed)),
+        Change = fun(Filters) -> lists:keydelete(beamlink_logs, 1, Filters) ++ Ours end,
+        is_pid(whereis(beamlink_logs_v1)) =:= (Ours =/= []) andalso ChangeFilters(primary, Change),
         State
     end
 end,
 
-#{admit_large => AdmitLarge, change_filters => ChangeFilters, filter => Filter, fits => Fits,
+#{admit_large => AdmitLarge, change_filters => SetFilters, filter => Filter, fits => Fits,
   view => View}.

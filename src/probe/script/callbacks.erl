@@ -91,18 +91,16 @@ end,
 
 % --- In the process `logger`, where no other change can come between reading and writing.
 
+ChangeFilters = script:include("../../../crates/node/src/otp/logger/change_filters.hrl"),
 % Returns a fun for sys:replace_state/2 that adds the filter if Worker lives, and otherwise removes
-% it. It comes first, because Elixir's filter drops crash reports. logger_config:set/3 would copy
-% the keys of all persistent terms to the logger's heap.
+% it. It comes first, because Elixir's filter drops crash reports.
 SetFilter = fun(Counts, Worker) ->
     fun(State) ->
-        {ok, #{filters := Filters} = Config} = logger_config:get(logger, primary),
         Ours = [{beamlink_probe, {Filter, Counts}} || is_pid(Worker), is_process_alive(Worker)],
-        Others = [One || {Id, {_, Extra}} = One <- Filters,
-                         {Id, Extra} =/= {beamlink_probe, Counts}],
-        Changed = Config#{filters := Ours ++ Others},
-        ets:update_element(logger, '$primary_config$', {2, Changed})
-            orelse logger_config:set(logger, primary, Changed),
+        ChangeFilters(primary, fun(Filters) ->
+            Ours ++ [One || {Id, {_, Extra}} = One <- Filters,
+                            {Id, Extra} =/= {beamlink_probe, Counts}]
+        end),
         catch ets:insert(Counts, {ready}),
         State
     end

@@ -21,24 +21,16 @@ Filter = fun
     (_, _) -> ignore
 end,
 
-% Returns a fun for sys:replace_state/2. Inside the logger process, no other change can come between
-% reading and writing. The functions of logger would copy the keys of all persistent terms.
-ChangeFilters = fun(Change) ->
-    fun(State) ->
-        {ok, #{filters := Filters} = Config} = logger_config:get(logger, primary),
-        Changed = Config#{filters := Change(Filters)},
-        ets:update_element(logger, '$primary_config$', {2, Changed})
-            orelse logger_config:set(logger, primary, Changed),
-        State
-    end
-end,
+ChangeFilters = script:include("../../logger/change_filters.hrl"),
+% Returns a fun for sys:replace_state/2 of the logger process.
+InLogger = fun(Change) -> fun(State) -> ChangeFilters(primary, Change), State end end,
 % Takes the lowest free number, so that the node keeps few atoms.
 FreeId = fun FreeId(Number, Filters) ->
     Id = list_to_atom("beamlink_output_" ++ integer_to_list(Number)),
     case lists:keymember(Id, 1, Filters) of true -> FreeId(Number + 1, Filters); false -> Id end
 end,
 
-Add = fun(Pids) -> ChangeFilters(fun(Old) -> [{FreeId(1, Old), {Filter, Pids}} | Old] end) end,
-Remove = fun(Pids) -> ChangeFilters(fun(Old) -> lists:keydelete({Filter, Pids}, 2, Old) end) end,
+Add = fun(Pids) -> InLogger(fun(Old) -> [{FreeId(1, Old), {Filter, Pids}} | Old] end) end,
+Remove = fun(Pids) -> InLogger(fun(Old) -> lists:keydelete({Filter, Pids}, 2, Old) end) end,
 
 #{add => Add, remove => Remove}.
