@@ -51,7 +51,8 @@ pub(crate) fn run(args: &ConfigArgs) -> Exit {
     let files: Vec<(&Path, u32)> = files.iter().map(|(path, mode)| (&**path, *mode)).collect();
     let checked = Checked {
         name: &settings.name,
-        long_names,
+        // Compare no name whose host is still open, because `join` adapts it to the cluster.
+        long_names: long_names.filter(|_| settings.own_hosts.is_none()),
         cookie: &settings.cookie,
         gossip: settings.gossip.as_ref(),
         files: &files,

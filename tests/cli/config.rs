@@ -72,6 +72,16 @@ fn each_fault_yields_its_own() {
         assert_eq!(found(&[], vars).1, short, "{distribution}");
         let named = found(&["--name", "zz@node0.lan"], vars);
         assert_eq!(named.1, long, "{distribution}");
+        // Without a name, `join` takes the form of the nodes that it finds.
+        let unnamed = &[STRONG, ("RELEASE_DISTRIBUTION", distribution)];
+        for flags in [
+            &[][..],
+            &["--name", "zz"],
+            &["--discover", "dns=app.invalid"],
+        ] {
+            let codes = found(flags, unnamed).1;
+            assert!(!codes.contains(&"name-form".to_owned()), "{flags:?}");
+        }
     }
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(file.path(), STRONG.1).unwrap();
