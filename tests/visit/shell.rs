@@ -81,6 +81,18 @@ fn a_pipe_stops_at_the_first_error_and_at_nothing_else() {
         let custom = "IEx.configure(alive_prompt: \"$\", colors: [enabled: true])";
         check(ground, &[], &format!("{custom}\nIO.puts(\"** no\")"), false);
         check(ground, &[], "throw(:no)", true);
+        // A colour may contain text, which then stands before the `**` of an error.
+        let words = "IEx.configure(colors: [enabled: true, eval_error: [:red, \"Oops:\\n\"], \
+            eval_interrupt: [\"Ouch: \"], eval_result: [\"** (yes) \"]])";
+        check(
+            ground,
+            &[],
+            &format!("{words}\n\"** (RuntimeError) no\""),
+            false,
+        );
+        for line in ["raise \"no\"", "1 + )", "Process.exit(self(), :kill)"] {
+            check(ground, &[], line, true);
+        }
     });
 }
 

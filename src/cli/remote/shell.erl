@@ -82,9 +82,11 @@ HasElixir andalso not erlang:function_exported(iex, start, 2)
         application:ensure_all_started(iex),
         'Elixir.IEx.Broker':register(Shell)
     end,
-% The shells catch all errors, and only print them, with `*' at the start. The user's code may print
-% the same, so the sender decides. It must be the shell, or IEx's evaluator. The three excluded
-% functions of the evaluator run the user's code, or print its value.
+% The shells catch all errors, and only print them. Erlang's begins them with `*'. IEx does so with
+% `** (', but puts the colour `eval_error' before that, which may contain any text.
+Error = case Language of elixir -> "\\*\\* \\("; erlang -> "\\A(\e\\[[0-9;]*m)*\\*" end,
+% The user's code may print the same, so the sender decides. It must be the shell, or IEx's
+% evaluator. The three excluded functions of the evaluator run the user's code, or print its value.
 IsOfShell = fun
     (From) when From =:= Shell -> true;
     (From) ->
@@ -99,7 +101,7 @@ end,
 IsPiped andalso (Terminal ! {observe, fun
     Observe(From, {requests, [First | _]}) -> Observe(From, First);
     Observe(From, {put_chars, _, Text}) ->
-        re:run(Text, "(\e\\[[0-9;]*m)*\\*", [anchored, {capture, none}]) =:= match
+        re:run(Text, Error, [{capture, none}]) =:= match
             andalso IsOfShell(From) andalso {to_leader, failed};
     Observe(_, _) -> false
 end}),
