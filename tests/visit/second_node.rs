@@ -8,7 +8,7 @@ use beamlink::otp::pubsub::{PubSub, SubscriptionError};
 use beamlink::term::{Atom, Term};
 use futures_util::future::join_all;
 
-use crate::visit::ground::{LIMIT, PEER, signal, with_each};
+use crate::visit::ground::{COOKIE, LIMIT, PEER, signal, with_each};
 use crate::visit::job::visit;
 use crate::visit::output::FILTERS;
 
@@ -116,6 +116,37 @@ fn the_calls_of_a_visitor_share_a_group_leader_that_a_second_node_can_reach() {
             assert_eq!(ground.run(app.eval::<Term>(code)).unwrap(), leader());
         });
         assert_eq!(ground.beam.value(FILTERS), filters);
+    });
+}
+
+#[test]
+fn what_a_visitors_code_prints_is_logged_at_the_level_info() {
+    // With only one subscriber, `tracing` skips a line that another thread has reached first.
+    let _second = tracing::Dispatch::new(tracing_subscriber::registry());
+    with_each(|ground| {
+        let _others = ground.with_two_more();
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let log = tracing_subscriber::fmt().with_writer(file.reopen().unwrap());
+        let _log = tracing::subscriber::set_default(log.with_ansi(false).finish());
+        // The subscriber belongs to this thread, so all tasks must run here.
+        let mut tokio = tokio::runtime::Builder::new_current_thread();
+        tokio.enable_all().build().unwrap().block_on(async {
+            let app = beamlink::connect(PEER).epmd_port(ground.epmd.port());
+            let app = app.cookie(COOKIE).await.unwrap().timeout(LIMIT);
+            let code = ":io.format(\"first ~w~n\", [1]); \
+                :erpc.call(:b@localhost, IO, :puts, [\"second\\e[2J\\nERROR\"])";
+            app.eval::<()>(code).await.unwrap();
+            // Output is sent ahead, so it may be logged after the call has returned.
+            let read = || std::fs::read_to_string(&file).unwrap();
+            let begin = std::time::Instant::now();
+            while !read().contains("second") && begin.elapsed() < LIMIT {
+                tokio::time::sleep(Duration::from_millis(5)).await;
+            }
+            for text in [r#""first 1""#, r#""second\u{1b}[2J\nERROR""#] {
+                let line = format!("INFO beamlink::otp::user: output for user text={text}\n");
+                assert!(read().contains(&line), "{}", read());
+            }
+        });
     });
 }
 

@@ -36,7 +36,8 @@ use crate::term::{Atom, Pid, Term};
 /// How long a peer may take to format what it wants printed.
 const FORMAT_LIMIT: Duration = Duration::from_secs(5);
 
-/// Output for `user` is logged at `debug`. Output that the peer would have to format first is logged unformatted.
+/// Output for `user` is logged at `info`. Output that the peer would have to format first is
+/// logged unformatted.
 pub(super) async fn run(process: Process) {
     serve(process, Streams::default().into()).await;
 }
@@ -142,7 +143,8 @@ impl Open {
         match &mut self.output {
             Some(print) => print.call((text, encoding)).await.is_some(),
             None => {
-                log!(debug, %text, "output for user");
+                // Record it as a string, whose control characters a subscriber escapes.
+                log!(info, text = text.trim_suffix('\n'), "output for user");
                 true
             }
         }
@@ -319,7 +321,7 @@ async fn one(runtime: &Runtime, from: &Pid, request: IoRequest<'_>, open: &mut O
             false => error("terminated"),
         },
         IoRequest::PutResult(_, (_, _, arguments)) if open.output.is_none() => {
-            log!(debug, arguments = %Term::list(arguments).to_erlang(), "output for user");
+            log!(info, arguments = %Term::list(arguments).to_erlang(), "output for user");
             Term::atom("ok")
         }
         IoRequest::PutResult(encoding, (module, function, arguments)) => {
