@@ -41,8 +41,6 @@ pub(super) struct Parent {
     /// The address on which the parent listens, if it is a particular one.
     address: Option<IpAddr>,
     is_followed: bool,
-    /// Whether the parent has announced that it orders the stop on stdin.
-    orders_stop: bool,
 }
 
 impl Parent {
@@ -58,12 +56,10 @@ impl Parent {
         let spawned = reader.spawn(move || {
             let packet = StartPacket::read(io::stdin());
             let is_valid = packet.is_ok();
-            let orders_stop = matches!(&packet, Ok(packet) if packet.orders_stop == Some(true));
             if deliver.send(packet).is_ok() && is_valid {
-                // Wait for the first byte of the order, or else discard all input until stdin is
-                // closed. Treat a read error as the end of stdin, too.
-                let limit = if orders_stop { 1 } else { u64::MAX };
-                let _ = io::copy(&mut io::stdin().take(limit), &mut io::sink());
+                // Wait for the first byte of the order, or until stdin is closed. Treat a read
+                // error as the end of stdin, too.
+                let _ = io::copy(&mut io::stdin().take(1), &mut io::sink());
             }
             drop(open);
         });
@@ -77,7 +73,6 @@ impl Parent {
             shutdown: packet.shutdown.map(|ms| Duration::from_millis(ms.into())),
             address: packet.address.as_ref().map(|address| address.0),
             is_followed: packet.follow.unwrap_or(true),
-            orders_stop: packet.orders_stop == Some(true),
         };
         Ok((parent, packet))
     }
@@ -128,9 +123,6 @@ impl Parent {
     /// stopping: systemd signals all processes at once, and the program must then serve
     /// its callers until its supervisor orders the stop.
     async fn heed_sigterm(&self, node: &NodeHandle) {
-        if !self.orders_stop {
-            return;
-        }
         sleep(AFTER_SIGTERM).await;
         let status = node.apply::<(Atom, Term)>(&self.node, "init", "get_status", ());
         let status = status.timeout(STATUS_LIMIT).await;

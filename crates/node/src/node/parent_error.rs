@@ -23,7 +23,10 @@ pub enum ParentError {
     )]
     Version(u8),
     /// A part of the start packet is not valid. The string names that part.
-    #[error("the settings on stdin are not valid ({0}): check the options of Beamlink.Server")]
+    #[error(
+        "the settings on stdin are not valid ({0}): check the options of Beamlink.Server, and use \
+         the same release of beamlink in mix.exs and Cargo.toml"
+    )]
     Invalid(String),
     /// The parent uses TLS, and this program was built without it.
     #[error("the parent node uses TLS: build this program with beamlink's `tls` feature")]

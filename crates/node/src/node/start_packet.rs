@@ -35,8 +35,8 @@ pub(super) struct StartPacket {
     pub(super) shutdown: Option<u32>,
     /// Whether the program connects to the cluster of its parent. It does unless this is false.
     pub(super) follow: Option<bool>,
-    /// Whether the parent writes to stdin again to order the program to stop.
-    pub(super) orders_stop: Option<bool>,
+    /// Whether the parent writes to stdin again to order the program to stop. It must be true.
+    orders_stop: bool,
 }
 
 /// How the port of a node is found.
@@ -98,13 +98,17 @@ impl StartPacket {
             return Err(ParentError::Invalid("not from term_to_binary".to_owned()));
         };
         // Report only the place. The error's own text quotes the value, which may be the cookie.
-        deserialize_borrowed(term).map_err(|error| {
+        let packet: StartPacket = deserialize_borrowed(term).map_err(|error| {
             ParentError::Invalid(if error.path.is_empty() {
                 "not a map with all required keys".to_owned()
             } else {
                 error.path
             })
-        })
+        })?;
+        match packet.orders_stop {
+            true => Ok(packet),
+            false => Err(ParentError::Invalid("orders_stop".to_owned())),
+        }
     }
 }
 
@@ -115,9 +119,10 @@ mod tests {
 
     /// Written by `term_to_binary`: the required keys, and one that a later release might add.
     const BODY: &[u8] =
-        b"\x83t\0\0\0\x08w\x06cookiem\0\0\0\x04caf\xe9w\x06hiddenw\x04truew\x05latera\x01w\x04\
+        b"\x83t\0\0\0\x09w\x06cookiem\0\0\0\x04caf\xe9w\x06hiddenw\x04truew\x05latera\x01w\x04\
         namem\0\0\0\x03r@hw\x0cnet_ticktimea<w\x06parentXw\rnonode@no\
-        host\0\0\0`\0\0\0\0\0\0\0\0w\x05peersjw\x05portsh\x02w\x04epmdb\0\0\x11\x11";
+        host\0\0\0`\0\0\0\0\0\0\0\0w\x05peersjw\x05portsh\x02w\x04epmdb\0\0\x11\x11\
+        w\x0borders_stopw\x04true";
 
     fn packet(body: &[u8]) -> Vec<u8> {
         let length = (body.len() as u32).to_be_bytes();
@@ -134,6 +139,16 @@ mod tests {
         assert_eq!(read.name.0.as_str(), "r@h");
         assert_eq!(read.cookie, Cookie::new(*b"caf\xe9"));
         assert!(matches!(read.ports, Ports::Epmd(4369)));
+    }
+
+    /// The program would outlast a parent that stops it only with SIGTERM.
+    #[test]
+    fn a_parent_that_does_not_order_the_stop_is_refused() {
+        let others = BODY.strip_suffix(b"w\x0borders_stopw\x04true").unwrap();
+        for last in [&b"w\x05otherw\x04true"[..], b"w\x0borders_stopw\x05false"] {
+            let error = refusal(&packet(&[others, last].concat())).to_string();
+            assert!(error.contains("same release"), "{error}");
+        }
     }
 
     #[test]
