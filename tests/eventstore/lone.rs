@@ -135,6 +135,38 @@ fn a_write_to_a_lone_node_and_its_export_get_a_note() {
 
 #[test]
 #[ignore = "system"]
+fn only_a_write_refuses_a_lone_node_and_only_if_the_search_has_chosen_it() {
+    on_ground(Lone::start(), |lone| {
+        let (only, both) = ("ex_esdb@node0", "ex_esdb@node0,ex_esdb@node1");
+        let run = |host, peers: &str, command: &str| {
+            let variables = format!("BEAMLINK_PEER={peers} BEAMLINK_NO_GOSSIP=true");
+            lone.run(host, &format!("export {variables}; {command}"))
+        };
+        let events = |words: &str| format!("beamlink events {words} --env-file 'my. env'");
+        for (host, peers, words) in [
+            (GUEST, only, "append s t"),
+            (0, both, "append s t"),
+            (GUEST, both, "read s"),
+            (GUEST, both, "export f"),
+            (GUEST, both, "compare f"),
+        ] {
+            let (has_succeeded, said) = run(host, peers, &events(words));
+            assert!(has_succeeded, "{words}: {said}");
+        }
+        for words in ["append s t '{\"a\": 1}' --expect 1", "import f"] {
+            let (has_succeeded, said) = run(GUEST, both, &events(words));
+            assert!(!has_succeeded, "{words}: {said}");
+            let named = said
+                .split('`')
+                .find(|span| span.starts_with("beamlink events"));
+            let (has_succeeded, said) = run(GUEST, both, named.expect(&said));
+            assert!(has_succeeded, "{words}: {said}");
+        }
+    });
+}
+
+#[test]
+#[ignore = "system"]
 fn the_settings_alone_make_each_form_of_the_report_warn() {
     const WARNING: &str = "save the events of each ExESDB node that runs alone";
     on_ground(Network::new(&["node0", "guest"]), |network| {

@@ -78,6 +78,27 @@ fn a_lone_node_is_the_last_choice() {
     });
 }
 
+/// The search once took a node that was cut off, which deleted the events when it met the others.
+#[test]
+fn a_write_refuses_a_lone_node_that_the_search_has_chosen() {
+    let host = Otp::host().and_then(|otp| Loopback::new(&otp, COOKIE, LIMIT));
+    on_ground(host, |host| {
+        let options = host.beam_options("lone@localhost");
+        let mut node = BeamNode::start(options.env("EX_ESDB_DB_TYPE", "cluster")).unwrap();
+        node.value("Fixture.EventStore.start([node()])");
+        let mut command = Command::new(BEAMLINK);
+        command.args(["events", "append", "--cookie", COOKIE, "--timeout", "60"]);
+        command.args(["--", "a b", "paid"]);
+        command.env("ERL_EPMD_PORT", host.epmd.port().to_string());
+        command.env("BEAMLINK_PEER", "lone@localhost,down@localhost");
+        command.env("BEAMLINK_NO_GOSSIP", "true");
+        command.stdout(Stdio::piped()).stderr(Stdio::piped());
+        let said = output(command.spawn_guarded().unwrap(), 17);
+        let named = "`beamlink events append --timeout 60 --node lone@localhost -- 'a b' paid`";
+        assert!(said.contains(named), "{said}");
+    });
+}
+
 #[test]
 #[ignore = "system"]
 fn heartbeats_of_the_configured_cluster_lead_to_a_node() {

@@ -28,6 +28,12 @@ pub(super) trait Action {
         false
     }
 
+    /// Returns whether the command refuses a lone node that the user has not chosen. Such a node
+    /// may only be cut off from the others, and deletes its events when it meets them.
+    fn refuses_lone_node(&self) -> bool {
+        self.acts()
+    }
+
     /// Returns whether the command saves the store in a file.
     fn exports(&self) -> bool {
         false
@@ -86,7 +92,7 @@ async fn on_store(
             "specify the node of the replica with --node",
         ));
     }
-    let (visitor, visit, opened) = search::connect(settings).await?;
+    let (visitor, visit, opened, is_guess) = search::connect(settings).await?;
     let visitor = &*connected.insert(visitor);
     let name = match &settings.store {
         Some(name) => name.clone(),
@@ -115,6 +121,9 @@ async fn on_store(
     }
     if action.uses_leader() {
         sides::check(&store, visitor.peer(), settings.search.is_none())?;
+    }
+    if is_guess && action.refuses_lone_node() {
+        sides::refuse_lone(&store, &visit.node_argument)?;
     }
     if action.acts() || action.exports() {
         sides::note_lone(&store, (!action.uses_leader()).then(|| visitor.peer()));

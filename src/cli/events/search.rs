@@ -20,11 +20,12 @@ type Opened = Option<Result<Store, StoreError>>;
 /// Connects to the node that the user has named. If there is none, it connects to `ex_esdb` on this
 /// host, or else to the first node of the cluster that knows the store. If peers are given, either
 /// must be in their cluster. Otherwise the node of this host must not have another gossip secret.
-/// Returns the connection and the settings that were used for it.
-pub(super) async fn connect(settings: &Events) -> Result<(Visitor, Visit, Opened), Failure> {
+/// Returns the connection and the settings that were used for it. The last value says whether the
+/// node is our own guess: it is not named, not that of this host, and not the only peer.
+pub(super) async fn connect(settings: &Events) -> Result<(Visitor, Visit, Opened, bool), Failure> {
     let begun = Instant::now();
     let mut failure = match arrive(&settings.visit).await {
-        Ok(visitor) => return Ok((visitor, settings.visit.settled(), None)),
+        Ok(visitor) => return Ok((visitor, settings.visit.settled(), None, false)),
         Err(failure) => failure,
     };
     let Some(search) = &settings.search else {
@@ -47,7 +48,11 @@ pub(super) async fn connect(settings: &Events) -> Result<(Visitor, Visit, Opened
             format!("; {refusal}")
         });
         match search::first(search, base, failure, begun, check).await {
-            Ok(found) => return Ok(found),
+            Ok((visitor, visit, opened)) => {
+                let is_only_peer =
+                    matches!(&search.peers[..], [only] if only.to_string() == visit.node_argument);
+                return Ok((visitor, visit, opened, !is_only_peer));
+            }
             Err(last) => failure = last,
         }
         failure.message.extend(refusal);

@@ -2,7 +2,9 @@
 
 use beamlink::NodeName;
 use beamlink::eventstore::{Side, Store};
+use beamlink_wire::shell::quoted;
 
+use crate::cli::settings::without_secrets;
 use crate::cli::visit::Failure;
 use crate::cli::{console, foreign};
 
@@ -58,6 +60,29 @@ pub(super) fn lone_member(store: &Store) -> Option<NodeName> {
     let health = store.last_health();
     let node = health.sides.first()?.nodes.first()?;
     health.lone.contains(node).then(|| node.clone())
+}
+
+/// Fails if the command would write to a lone node. `found` is the node that the search has chosen.
+pub(super) fn refuse_lone(store: &Store, found: &str) -> Result<(), Failure> {
+    let Some(node) = lone_member(store) else {
+        return Ok(());
+    };
+    let (name, command) = (store.name(), command_with_node(found));
+    Err(Failure::remote(format!(
+        "nothing was stored: {node} is the only member of the store {name}, and deletes its events \
+         when it meets another node. If it is cut off from other members, name one of those with \
+         --node. If it is meant to run alone, use `{command}`"
+    )))
+}
+
+/// Returns the command line of this process with `--node`, and without its secrets.
+fn command_with_node(node: &str) -> String {
+    let mut words = without_secrets(std::env::args_os().skip(1));
+    let end_of_flags = words.iter().position(|word| word == "--");
+    let at = end_of_flags.unwrap_or(words.len());
+    words.splice(at..at, ["--node", node].map(str::to_owned));
+    let words = Vec::from_iter(words.iter().map(|word| quoted(word)));
+    format!("beamlink {}", words.join(" "))
 }
 
 /// Tells the user if the command uses the store of a lone node. `replica` is the node whose replica

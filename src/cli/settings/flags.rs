@@ -139,6 +139,20 @@ pub(crate) fn with_dashed_secrets(words: impl IntoIterator<Item = OsString>) -> 
     joined
 }
 
+/// Returns the words of a command line, except for the flags whose value is a secret.
+pub(crate) fn without_secrets(words: impl IntoIterator<Item = OsString>) -> Vec<String> {
+    let (mut words, mut kept) = (words.into_iter(), Vec::new());
+    while let Some(word) = words.next() {
+        let word = word.to_string_lossy();
+        match word.split_once('=') {
+            Some((flag, _)) if takes_secret(flag.as_ref()) => {}
+            None if takes_secret(OsStr::new(&*word)) => drop(words.next()),
+            _ => kept.push(word.into_owned()),
+        }
+    }
+    kept
+}
+
 fn takes_secret(flag: &OsStr) -> bool {
     let name = flag.to_str().and_then(|flag| flag.strip_prefix("--"));
     name.is_some_and(|name| SECRETS.contains(&name))

@@ -35,7 +35,9 @@ pub(crate) use discover::{Discover, Way};
 pub(crate) use doctor::{DoctorFlags, Examine};
 pub(crate) use error::SettingsError;
 pub(crate) use events::Events;
-pub(crate) use flags::{Flags, Joining, JoiningOrVisiting, Only, with_dashed_secrets};
+pub(crate) use flags::{
+    Flags, Joining, JoiningOrVisiting, Only, with_dashed_secrets, without_secrets,
+};
 pub(crate) use gossip::{Heartbeat, HeartbeatFlags, Listen, ListenFlags};
 pub(crate) use peer::Peer;
 pub(crate) use release::long_names;
