@@ -15,7 +15,7 @@ use crate::tls::ground::{COOKIE, LIMIT, TlsHost};
 const BINARY: &str = env!("CARGO_BIN_EXE_beamlink");
 
 /// Runs the command as in the container of an application: what it needs is in the environment.
-fn beamlink(ground: &TlsHost, words: &[&str], flags: &str) -> Output {
+pub(super) fn beamlink(ground: &TlsHost, words: &[&str], flags: &str) -> Output {
     let mut command = Command::new(BINARY);
     command.args(words).env_clear();
     command.env("RELEASE_COOKIE", COOKIE);
@@ -24,7 +24,7 @@ fn beamlink(ground: &TlsHost, words: &[&str], flags: &str) -> Output {
     command.output().unwrap()
 }
 
-fn told(output: &Output) -> (Option<i32>, String) {
+pub(super) fn told(output: &Output) -> (Option<i32>, String) {
     let text = [&output.stdout[..], &output.stderr].concat();
     (output.status.code(), String::from_utf8(text).unwrap())
 }

@@ -10,3 +10,4 @@ mod doctor;
 mod ground;
 mod limits;
 mod rabbitmq;
+mod revocation;

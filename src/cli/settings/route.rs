@@ -65,7 +65,7 @@ impl Resolver<'_> {
     /// Reads the certificates and the cookies for `plan`. Returns the complete route, and where
     /// each of its cookies came from.
     pub(super) fn route(&mut self, plan: &Plan) -> Result<(Route, Vec<String>), SettingsError> {
-        let tls = self.tls(Some(&plan.node()), plan.takes_any_certificate())?;
+        let tls = self.tls_of_visit(plan)?;
         // Read the cookies last, so that a missing cookie file does not hide errors in the TLS
         // settings.
         let (cookie, second_cookie, origins) = self.cookies(plan)?;

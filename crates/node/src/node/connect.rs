@@ -315,7 +315,7 @@ impl Connect {
         // `via`. A node at another address may merely have the same name as the local one.
         let tls = match self.tls {
             None if plan.peer.host.is_none() || host.via.is_some() => {
-                tls_of(&plan, host.via.as_ref())?
+                tls_of(&plan, host.via.as_ref(), plan.is_own_model())?
             }
             tls => tls,
         };
@@ -360,8 +360,9 @@ impl Network for Route {
     }
 
     fn ask(plan: &Plan, via: Option<&Via>) -> Option<host::Answer> {
-        let mut route =
-            Route::planned(plan, Cookie::new(""), tls_of(plan, via).ok()?, via.cloned());
+        // Ask despite `crl_check`, because this handshake verifies nothing and carries no secret.
+        let tls = tls_of(plan, via, true).ok()?;
+        let mut route = Route::planned(plan, Cookie::new(""), tls, via.cloned());
         route.setup_time = ASK_LIMIT;
         let (name, address, creation) = block_on(ask_name_by(route))?.ok()?;
         Some(host::Answer {
@@ -440,14 +441,18 @@ fn given_cookie() -> Option<Result<Cookie, ConnectError>> {
 }
 
 /// Reads the certificates of the running node from which `plan` copies missing settings (its
-/// `model`). Returns `None` if there is no such node, or if it does not use TLS.
+/// `model`). Returns `None` if there is no such node, or if it does not use TLS. Its
+/// `crl_check` is refused, unless `is_for_model` says that the certificates are for that node.
 #[cfg(feature = "tls")]
-fn tls_of(plan: &Plan, via: Option<&Via>) -> Result<Option<Tls>, ConnectError> {
+fn tls_of(plan: &Plan, via: Option<&Via>, is_for_model: bool) -> Result<Option<Tls>, ConnectError> {
     let Some((beam, Ok(Some(flags)))) = plan.model_beam().map(|it| (it, it.flags.tls())) else {
         return Ok(None);
     };
     let options = flags.read(via, |path| host::path_of(&beam.process, path, via));
-    let mut options = options.map_err(invalid)?.only_dials().ignore_crl_check();
+    let mut options = options.map_err(invalid)?.only_dials();
+    if is_for_model {
+        options = options.for_their_node();
+    }
     if plan.takes_any_certificate() {
         options = options.default_server_name(crate::tls::ServerName::Disabled);
     }
@@ -459,7 +464,7 @@ fn tls_of(plan: &Plan, via: Option<&Via>) -> Result<Option<Tls>, ConnectError> {
 }
 
 #[cfg(not(feature = "tls"))]
-fn tls_of(plan: &Plan, _: Option<&Via>) -> Result<Option<Tls>, ConnectError> {
+fn tls_of(plan: &Plan, _: Option<&Via>, _: bool) -> Result<Option<Tls>, ConnectError> {
     match plan.model_beam().map(|beam| beam.flags.tls()) {
         Some(Ok(Some(_))) => Err(invalid(
             "the node uses TLS: turn on beamlink's feature `tls`",

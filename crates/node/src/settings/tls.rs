@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::NodeName;
-use crate::tls::{Fingerprint, ServerName, Tls, TlsFileError, TlsOptions, Verify};
+use crate::tls::{Fingerprint, OptionFault, ServerName, Tls, TlsFileError, TlsOptions, Verify};
 use beamlink_wire::host::{Plan, path_of};
 use beamlink_wire::via::Via;
 use zeroize::Zeroizing;
@@ -78,6 +78,22 @@ impl Resolver<'_> {
         node: Option<&NodeName>,
         any_host: bool,
     ) -> Result<Option<Tls>, SettingsError> {
+        self.load_tls(node, any_host, false)
+    }
+
+    /// Does the same for a visit to the one node of `plan`. If the options are read from that node
+    /// itself, their `crl_check` is only a warning.
+    pub fn tls_of_visit(&mut self, plan: &Plan) -> Result<Option<Tls>, SettingsError> {
+        let any_host = plan.takes_any_certificate();
+        self.load_tls(Some(&plan.node()), any_host, plan.is_own_model())
+    }
+
+    fn load_tls(
+        &mut self,
+        node: Option<&NodeName>,
+        any_host: bool,
+        is_for_model: bool,
+    ) -> Result<Option<Tls>, SettingsError> {
         let own = self.own_tls()?;
         let settings = [
             &table::TLS_CERT,
@@ -90,7 +106,7 @@ impl Resolver<'_> {
         let given = origins
             .into_iter()
             .find(|origin| *origin != Origin::Default);
-        let (mut options, origin) = match (self.options_of_otp(node, &own)?, given) {
+        let (mut options, origin) = match (self.options_of_otp(node, &own, is_for_model)?, given) {
             (Some(found), _) => found,
             (None, None) => return Ok(None),
             (None, Some(origin)) => {
@@ -120,7 +136,7 @@ impl Resolver<'_> {
     }
 
     /// Returns the settings of the nodes on this host, if all of them use TLS and their files can
-    /// be read.
+    /// be read. Fails if they have `crl_check`.
     pub fn tls_of_this_host(&mut self) -> Result<Option<Tls>, SettingsError> {
         let own = self.own_tls()?;
         let epmd_port = self.with_default(&table::EPMD_PORT, port)?;
@@ -134,9 +150,18 @@ impl Resolver<'_> {
         };
         let options = self.read(&tls, None, |it| path_of(&process, it, None));
         let loaded = options.and_then(|options| {
-            let options = own.narrow(options.only_dials().ignore_crl_check());
+            let options = own.narrow(options.only_dials());
             own.apply(options).load()
         });
+        if let Err(
+            error @ TlsFileError::Options {
+                fault: OptionFault::CrlCheck { .. },
+                ..
+            },
+        ) = loaded
+        {
+            return Err(at(&tls.origin)(error));
+        }
         let unusable = |error| self.warnings.push(format!("{}: {error}", tls.origin));
         Ok(loaded.map_err(unusable).ok())
     }
@@ -172,6 +197,7 @@ impl Resolver<'_> {
         &mut self,
         node: Option<&NodeName>,
         own: &Own,
+        is_for_model: bool,
     ) -> Result<Option<(TlsOptions, Origin)>, SettingsError> {
         let optfile = self.optional(&table::TLS_OPTFILE, parsed::<PathBuf>)?;
         let configured_tls = self.configured_beam().tls(&mut Vec::new());
@@ -215,9 +241,10 @@ impl Resolver<'_> {
             _ => return Ok(None),
         };
         match read {
-            Ok(options) if is_found => {
-                Ok(Some((own.narrow(options.ignore_crl_check()), tls.origin)))
+            Ok(options) if is_found && is_for_model => {
+                Ok(Some((own.narrow(options.for_their_node()), tls.origin)))
             }
+            Ok(options) if is_found => Ok(Some((own.narrow(options), tls.origin))),
             Ok(options) => Ok(Some((options, tls.origin))),
             // Only warn if the BEAM's options cannot be read but are not needed, because our own
             // settings give a certificate and say how to verify.

@@ -114,6 +114,11 @@ impl Plan {
         self.model.as_ref()?.beam.as_ref()
     }
 
+    /// Returns whether the settings are copied from the node itself, and not from another one.
+    pub fn is_own_model(&self) -> bool {
+        self.local.is_some() && self.local == self.model
+    }
+
     /// Returns whether the node's certificate may be for any host, because the user has not named
     /// the one in the node's name.
     pub fn takes_any_certificate(&self) -> bool {

@@ -110,6 +110,20 @@ impl Tls {
         let mut loaded = self.loaded().clone();
         let mut client = Arc::make_mut(&mut loaded.client).dangerous();
         client.set_certificate_verifier(Arc::new(Anybody));
+        loaded.options = loaded.options.ignore_crl_check();
+        Tls::new(loaded)
+    }
+
+    /// Returns the settings for the other nodes of the cluster. They lack the exception of
+    /// [`TlsOptions::for_their_node`], so each dial fails if the options have `crl_check`.
+    #[doc(hidden)]
+    pub fn for_other_nodes(&self) -> Tls {
+        let mut loaded = self.loaded().clone();
+        let options = &mut loaded.options;
+        if !options.is_for_their_node || options.client.crl_check.is_none() {
+            return self.clone();
+        }
+        options.is_for_their_node = false;
         Tls::new(loaded)
     }
 
@@ -117,6 +131,8 @@ impl Tls {
     #[doc(hidden)]
     pub fn dial(&self, host: &str) -> Result<(Connection, Arc<CertificateRequest>), TlsError> {
         let loaded = self.loaded();
+        roles::refuse_crl_check(&loaded.options, "client", &loaded.options.client)
+            .map_err(|error| TlsError::Other(error.to_string()))?;
         let request = Arc::new(CertificateRequest {
             identity: loaded.identity.clone(),
             has_arrived: AtomicBool::new(false),

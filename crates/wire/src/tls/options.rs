@@ -113,6 +113,8 @@ pub struct TlsOptions {
     pub(super) trusts_files: bool,
     /// Whether the role `server` is used.
     pub(super) serves: bool,
+    /// See [`TlsOptions::for_their_node`].
+    pub(super) is_for_their_node: bool,
     /// Options of OTP that are not followed.
     pub(super) warnings: Vec<String>,
 }
@@ -137,6 +139,7 @@ impl TlsOptions {
             pins: Vec::new(),
             trusts_files: true,
             serves: true,
+            is_for_their_node: false,
             warnings: Vec::new(),
         }
     }
@@ -199,11 +202,21 @@ impl TlsOptions {
         })
     }
 
-    /// Lets [`TlsOptions::load`] only warn of `crl_check`. This is for the options of a running
-    /// node, which the user has not given to beamlink.
+    /// Lets [`TlsOptions::load`] only warn of `crl_check`. This is for the options of a
+    /// supervised program's parent, whose cluster the program must reach.
     #[doc(hidden)]
     pub fn ignore_crl_check(self) -> TlsOptions {
         self.both(&[], |role| role.crl_check = None)
+    }
+
+    /// Says that these options were read from the running node that they will reach, so that
+    /// `crl_check` is only a warning. Reach any other node by [`Tls::for_other_nodes`].
+    ///
+    /// [`Tls::for_other_nodes`]: super::Tls::for_other_nodes
+    #[doc(hidden)]
+    pub fn for_their_node(mut self) -> TlsOptions {
+        self.is_for_their_node = true;
+        self
     }
 
     /// Turns verification on, and leaves the other options as they are.

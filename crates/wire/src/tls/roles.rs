@@ -103,8 +103,13 @@ fn check_readable(name: &'static str, role: &RoleOptions) -> Result<(), TlsFileE
 }
 
 /// Fails if a role must refuse revoked certificates, because we would accept them.
-fn refuse_crl_check(name: &'static str, role: &RoleOptions) -> Result<(), TlsFileError> {
-    let Some(place) = role.crl_check.clone() else {
+pub(super) fn refuse_crl_check(
+    options: &TlsOptions,
+    name: &'static str,
+    role: &RoleOptions,
+) -> Result<(), TlsFileError> {
+    let applies = !options.is_for_their_node && options.verification(role) != Verify::None;
+    let Some(place) = role.crl_check.clone().filter(|_| applies) else {
         return Ok(());
     };
     let fault = OptionFault::CrlCheck { role: name };
@@ -120,7 +125,7 @@ fn client(
     let verifier: Arc<dyn ServerCertVerifier> = match options.verification(role) {
         Verify::None => Arc::new(Anybody),
         Verify::Full | Verify::Chain => {
-            refuse_crl_check("client", role)?;
+            refuse_crl_check(options, "client", role)?;
             let trust = trust(options, role, files, warnings)?;
             let any_host = role.verify == Verify::Chain
                 || role.server_name == ServerName::Disabled
@@ -155,7 +160,7 @@ fn server(
     let verifier: Arc<dyn ClientCertVerifier> = match options.verification(role) {
         Verify::None => Arc::new(NoClientAuth),
         Verify::Full | Verify::Chain => {
-            refuse_crl_check("server", role)?;
+            refuse_crl_check(options, "server", role)?;
             let trust = trust(options, role, files, warnings)?;
             Arc::new(Clients {
                 subjects: trust.subjects(),

@@ -123,6 +123,11 @@ impl Route {
     /// must identify itself by exactly this name, so two names never reach the same node.
     pub fn to(&self, node: NodeName) -> Route {
         Route {
+            #[cfg(feature = "tls")]
+            tls: match node == self.node {
+                true => self.tls.clone(),
+                false => self.tls.as_ref().map(Tls::for_other_nodes),
+            },
             node,
             host: None,
             port: None,

@@ -183,7 +183,7 @@ impl Runtime {
         });
         #[cfg(feature = "tls")]
         if let Some(tls) = &route.tls {
-            runtime.use_tls(tls.clone());
+            runtime.use_tls(tls.for_other_nodes());
         }
         // Turn off busy waiting. A visit often waits for a single answer, and then it costs more
         // than it gains.

@@ -49,7 +49,7 @@ impl Visited {
         runtime.set_cookie(route.cookie.clone());
         #[cfg(feature = "tls")]
         if let Some(tls) = &route.tls {
-            runtime.use_tls(tls.clone());
+            runtime.use_tls(tls.for_other_nodes());
         }
         if let Some(connection) = runtime.connection(peer.atom()) {
             let now = connection.info().creation;
