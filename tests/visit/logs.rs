@@ -9,11 +9,10 @@ use crate::visit::beside::bare;
 use crate::visit::ground::{LIMIT, PEER, Target, signal, with_each, with_one};
 use crate::visit::listening::Listening;
 
-const FILTERS: &str = "length(for {:beamlink_logs, _} <- :logger.get_primary_config().filters, \
-    do: 1)";
+const FILTERS: &str = "length(Fixture.Handler.followed())";
 
 /// Counts the commands that the hub serves. It also monitors `code_server` while it loads a module.
-pub(super) const WATCHERS: &str = "Process.whereis(:beamlink_logs_v1) |> Process.info(:monitors) \
+const WATCHERS: &str = "Process.whereis(:beamlink_logs_v1) |> Process.info(:monitors) \
     |> elem(1) |> Enum.count(fn {_, to} -> is_pid(to) and to != Process.whereis(:code_server) end)";
 
 pub(super) fn logs(ground: &mut Target, options: &[&str]) -> Listening {
@@ -230,10 +229,10 @@ fn under_a_heap_limit_an_event_is_missed_only_if_its_maps_have_too_many_entries_
         "Enum.map(ids, fn _ -> Access.key(map.(10)) end)",
     ];
     with_each(|ground| {
-        // The handler's filter may need the rows, so they are not dropped.
+        // A formatter with its own `report_cb` may need the rows, so they are not dropped.
         ground.beam.value(
-            "Fixture.Handler.add(:default, {:logger_formatter, %{}}); \
-             Fixture.Handler.add_mask(:default)",
+            "Fixture.Handler.add(:default, {:logger_formatter, \
+             %{template: [:msg], report_cb: &:logger.format_report/1}})",
         );
         let mut listening = logs(ground, &["--json"]);
         for shape in SHAPES {
@@ -304,6 +303,20 @@ fn a_killed_hub_leaves_no_filter_and_fails_the_command() {
             .beam
             .value("Process.exit(Process.whereis(:beamlink_logs_v1), :kill)");
         assert_eq!(listening.end().0, Some(17));
+        assert_eq!(ground.beam.value(FILTERS), "0");
+    });
+}
+
+/// The hub of an older version would call the filters of the application.
+#[test]
+fn the_hub_of_an_older_version_is_refused() {
+    with_one(|ground| {
+        ground.beam.value(
+            "hub = fn -> :ets.new(:beamlink_logs_v1, [:named_table]); \
+             receive do: ({:watch, pid, _} -> send(pid, :welcome)); Process.sleep(:infinity) end; \
+             Process.register(spawn(hub), :beamlink_logs_v1)",
+        );
+        ground.expect_failure(&["logs", PEER, "--timeout", "20s"], 17, &["older version"]);
         assert_eq!(ground.beam.value(FILTERS), "0");
     });
 }

@@ -2,14 +2,19 @@
 
 use serde_json::json;
 
-use crate::visit::ground::{LIMIT, Target, with_each};
+use crate::visit::ground::{LIMIT, PEER, Target, with_each};
 use crate::visit::listening::Listening;
-use crate::visit::logs::{WATCHERS, logs, object};
+use crate::visit::logs::{logs, object};
 
 const PAID: &str =
     ":logger.error(\"card <4242>\", %{id: 7, key: \"secret\", conn: %{path: \"/\"}})";
 
 const DROPS_NESTED: &str = ":ets.member(:beamlink_logs_v1, :drops_nested)";
+
+const FOLLOWED: &str = "Fixture.Handler.followed()";
+
+const ADD_WITH_MASK: &str =
+    "Fixture.Handler.add(:default, {:logger_formatter, %{}}); Fixture.Handler.add_mask(:default)";
 
 /// Runs `code` on the node. The next event must have this message and this metadata.
 #[track_caller]
@@ -39,7 +44,7 @@ fn the_filters_and_the_template_of_the_handler_apply() {
              {:logger_formatter, %{template: [{:id, [:id], []}, :msg]}}); \
              Fixture.Handler.add_mask(:default)",
         );
-        ground.beam.wait_until(DROPS_NESTED, "false", LIMIT);
+        ground.beam.wait_until(FOLLOWED, "[:default]", LIMIT);
         let private = format!(":logger.error(\"no\", %{{conn: %{{private: true}}}}); {PAID}");
         expect(ground, events, &private, "card <hidden>", r#"{"id":7}"#);
         // The hub shortens the first, and the process that logs the other two.
@@ -51,10 +56,117 @@ fn the_filters_and_the_template_of_the_handler_apply() {
             let code = format!(":logger.error([\"card <\", {long}, \">\"], %{{key: 1}})");
             expect(ground, events, &code, "card <hidden>", "{}");
         }
+        // The logger removes a filter that fails, and skips the later ones for that event.
+        let broken = ":logger.error(\"<4242>\", %{broken: true})";
+        ground.beam.value(broken);
+        ground.beam.wait_until(FOLLOWED, "[:primary]", LIMIT);
+        ground.beam.value(":logger.error(\"next\")");
+        let messages = std::iter::repeat_with(|| object(events)["message"].clone());
+        let mut before = messages.take_while(|message| message != "next");
+        assert!(before.all(|message| message != "<4242>"));
+    });
+}
+
+/// A filter that keeps every second event once kept none, because `logs` called it too.
+#[test]
+fn a_filter_of_the_handler_runs_once_for_each_event() {
+    with_each(|ground| {
+        ground.beam.value(
+            "Fixture.Handler.add(:default, {:logger_formatter, %{}}); \
+             :logger.set_handler_config(:default, :filters, []); \
+             :persistent_term.put(:calls, Fixture.Handler.add_sample(:default)); \
+             :persistent_term.put(:kept, :counters.new(1, [])); \
+             :logger.set_handler_config(:default, :config, %{count: :persistent_term.get(:kept)})",
+        );
+        let counts = "for key <- [:calls, :kept], do: :counters.get(:persistent_term.get(key), 1)";
+        // The filter never returns an event, so `filter_default` decides what the handler gets.
+        for (default, expected) in [("stop", "[6, 0]"), ("log", "[12, 3]")] {
+            let set = format!(":logger.set_handler_config(:default, :filter_default, :{default})");
+            ground.beam.value(&set);
+            let config = ground.beam.value(":logger.get_config()");
+            let mut events = logs(ground, &["--json", "--count", "3"]);
+            ground.beam.value(
+                "for {size, n} <- Enum.with_index([1, 1, 1, 1, 1_000_000, 1_000_000]), \
+                 do: :logger.error(\"#{n}\" <> String.duplicate(\" \", size))",
+            );
+            for number in ["1", "3", "5"] {
+                let event = object(&mut events);
+                assert!(event["message"].as_str().unwrap().starts_with(number));
+            }
+            assert_eq!(events.end(), (Some(0), String::new(), String::new()));
+            ground.beam.wait_until(FOLLOWED, "[]", LIMIT);
+            assert_eq!(ground.beam.value(counts), expected);
+            assert_eq!(ground.beam.value(":logger.get_config()"), config);
+        }
+    });
+}
+
+#[test]
+fn the_level_of_a_handler_with_filters_is_named() {
+    with_each(|ground| {
+        let raise = ":logger.set_handler_config(:default, :level, :error)";
+        ground.beam.value(&format!("{ADD_WITH_MASK}; {raise}"));
+        for (flags, is_named) in [(&[][..], true), (&["--unfiltered"], false)] {
+            let events = logs(ground, &[&["-l", "warning", "-c", "1"], flags].concat());
+            ground.beam.value(PAID);
+            let (.., stderr) = events.end();
+            assert_eq!(stderr.contains("level is error"), is_named, "{stderr}");
+            ground.beam.wait_until(FOLLOWED, "[]", LIMIT);
+        }
+    });
+}
+
+/// `ExUnit.CaptureLog` removes the handler, and later adds it with the filters that it had.
+#[test]
+fn a_removed_handler_is_reported_and_the_filter_that_it_brings_back_does_nothing() {
+    with_each(|ground| {
+        ground.beam.value(ADD_WITH_MASK);
+        let cost = |ground: &mut Target| -> u32 {
+            let code = "report = Map.new(1..1000, &{&1, &1}); \
+                {_, before} = Process.info(self(), :reductions); :logger.debug(report); \
+                elem(Process.info(self(), :reductions), 1) - before";
+            ground.beam.value(code).parse().unwrap()
+        };
+        let silence = "for id <- :logger.get_handler_ids() -- [:default], \
+            do: :logger.set_handler_config(id, :level, :none)";
+        ground.beam.value(silence);
+        let alone = cost(ground);
+        let mut events = logs(ground, &["--json"]);
+        ground.beam.value(
+            ":persistent_term.put(:saved, elem(:logger.get_handler_config(:default), 1)); \
+             :logger.remove_handler(:default)",
+        );
+        ground.beam.wait_until(FOLLOWED, "[:primary]", LIMIT);
+        expect(ground, &mut events, PAID, "card <4242>", "{}");
+        events.signal("TERM");
+        let (status, _, stderr) = events.end();
+        assert_eq!(status, Some(0));
+        assert!(stderr.contains("removed its handler default"), "{stderr}");
+
+        let restore =
+            ":logger.add_handler(:default, Fixture.Handler, :persistent_term.get(:saved))";
+        ground.beam.value(restore);
+        ground.beam.wait_until(FOLLOWED, "[:default]", LIMIT);
+        let left = cost(ground);
+        assert!(left < alone + 500, "{alone}, {left}");
+        // It passes no event to a later command, and the next one in that handler removes it.
+        let words = ["logs", PEER, "--json", "--unfiltered"];
+        let unfiltered = &mut Listening::of(ground.start(&words));
         ground
             .beam
-            .value(":logger.error(\"<4242>\", %{broken: true})");
-        assert_eq!(object(events), json!({"missed": 1}));
+            .wait_until(FOLLOWED, "[:primary, :default]", LIMIT);
+        for text in ["<1>", "<2>"] {
+            expect(
+                ground,
+                unfiltered,
+                &format!(":logger.error({text:?})"),
+                text,
+                "{}",
+            );
+        }
+        let said = ground.command(&["logs", PEER, "--timeout", "3s"], "");
+        assert_eq!(said.status, Some(0), "{said:?}");
+        ground.beam.wait_until(FOLLOWED, "[:primary]", LIMIT);
     });
 }
 
@@ -104,13 +216,12 @@ fn the_options_of_elixirs_standard_log_apply() {
 #[test]
 fn commands_with_and_without_the_filters_share_a_node() {
     with_each(|ground| {
-        ground.beam.value(
-            "Fixture.Handler.add(:default, {:logger_formatter, %{}}); \
-             Fixture.Handler.add_mask(:default)",
-        );
+        ground.beam.value(ADD_WITH_MASK);
         let unfiltered = &mut logs(ground, &["--json", "--unfiltered"]);
-        let events = &mut logs(ground, &["--json"]);
-        ground.beam.wait_until(WATCHERS, "2", LIMIT);
+        let events = &mut Listening::of(ground.start(&["logs", PEER, "--json"]));
+        ground
+            .beam
+            .wait_until(FOLLOWED, "[:primary, :default]", LIMIT);
         let long = ":logger.error([\"<4242>\", String.duplicate(\" \", 1_000_000)], %{key: 1})";
         for code in [":logger.error(\"<4242>\", %{key: 1})", long] {
             ground.beam.value(code);
@@ -144,17 +255,29 @@ fn nested_metadata_is_measured_only_if_the_handler_can_need_it() {
         let dropped = cost(ground);
         assert_eq!(object(events)["message"], "rows");
 
-        // An event that has lost its metadata must not get past a filter that is new.
+        // An event that has lost its metadata must not get to a formatter that is new.
         ground.beam.value(
             "hub = Process.whereis(:beamlink_logs_v1); :erlang.suspend_process(hub); \
-             Fixture.Handler.add(:default, {:logger_formatter, %{}}); \
-             Fixture.Handler.add_mask(:default); :logger.info(\"no\", %{conn: %{private: true}}); \
-             :erlang.resume_process(hub)",
+             Fixture.Handler.add(:default, {Fixture.Handler, %{}}); \
+             :logger.info(\"no\", %{conn: %{path: \"/\"}}); :erlang.resume_process(hub)",
         );
         assert_eq!(object(events), json!({"missed": 1}));
         ground.beam.wait_until(DROPS_NESTED, "false", LIMIT);
         let measured = cost(ground);
         assert!(dropped + 2000 < measured, "{dropped}, {measured}");
-        expect(ground, events, PAID, "card <hidden>", "{}");
+        assert_eq!(object(events), json!({"missed": 1}));
+        expect(ground, events, PAID, "/ card <4242>", "{}");
+    });
+}
+
+#[test]
+fn an_event_does_not_get_past_a_filter_that_is_new() {
+    with_each(|ground| {
+        let mut events = logs(ground, &["--json"]);
+        ground.beam.value(&format!("{ADD_WITH_MASK}; {PAID}"));
+        ground.beam.wait_until(FOLLOWED, "[:default]", LIMIT);
+        expect(ground, &mut events, PAID, "card <hidden>", "{}");
+        events.signal("TERM");
+        assert!(events.end().2.contains("events may be missing"));
     });
 }

@@ -1,5 +1,6 @@
 //! `beamlink logs`: the log events of a node, as they happen.
-//! `watch.erl` collects them there, and `view.hrl` decides what they show.
+//! `watch.erl` collects them there, `handler.hrl` chooses the handler that it follows, and
+//! `view.hrl` decides what they show.
 
 mod entry;
 
@@ -26,7 +27,7 @@ use entry::Entry;
 ///
 /// The filters and the formatter of the node's log handler decide what an event shows.
 /// The application never waits for this command: events that cannot be printed in time are counted
-/// and dropped. The node's level and handlers do not change. Press Ctrl+C to stop.
+/// and dropped. The node's level and its own log do not change. Press Ctrl+C to stop.
 #[derive(clap::Args)]
 #[command(mut_args(Target::optional))]
 pub(crate) struct LogsArgs {
@@ -81,7 +82,8 @@ impl Command for LogsArgs {
 
     async fn run(&self, visitor: &Visitor, settings: &Visit) -> Result<Answer, Failure> {
         if let Some(wanted) = self.level {
-            check_level(visitor, wanted, settings.timeout.unwrap_or(AT_ONCE)).await?;
+            let limit = settings.timeout.unwrap_or(AT_ONCE);
+            check_level(visitor, wanted, self.unfiltered, limit).await?;
         }
         let wanted = Level::ALL
             .into_iter()
@@ -110,16 +112,27 @@ impl Command for LogsArgs {
     }
 }
 
-/// Tells the user if the node discards events of the `wanted` level before any handler sees them.
-async fn check_level(visitor: &Visitor, wanted: Level, limit: Duration) -> Result<(), Failure> {
+/// Tells the user if the node discards events of the `wanted` level before our filter sees them.
+async fn check_level(
+    visitor: &Visitor,
+    wanted: Level,
+    is_unfiltered: bool,
+    limit: Duration,
+) -> Result<(), Failure> {
     let script = Script::new(include_bytes!("level.etf")).checking_atoms();
-    let primary: Atom = script.run(visitor.runtime(), visitor.peer(), limit).await?;
-    let primary = primary.as_str();
-    if primary == "none" || Level::from_name(primary) > Some(wanted) {
-        let peer = visitor.peer();
+    let peer = visitor.peer();
+    let (primary, of_handler): (Atom, Atom) = script.run(visitor.runtime(), peer, limit).await?;
+    let (primary, of_handler) = (primary.as_str(), of_handler.as_str());
+    let discards = |level: &str| level == "none" || Level::from_name(level) > Some(wanted);
+    if discards(primary) {
         console::note(format_args!(
             "the log level of {peer} is {primary}, so it discards {wanted} events; \
              Logger.put_module_level/2 or logger:set_module_level/2 changes that for one module"
+        ));
+    } else if discards(of_handler) && !is_unfiltered {
+        console::note(format_args!(
+            "the log handler of {peer} has filters, and its level is {of_handler}, so only \
+             --unfiltered shows {wanted} events"
         ));
     }
     Ok(())

@@ -1,9 +1,10 @@
 % Turns a log event into what `logs' prints: {Level, Microseconds, Pid, Metadata, Text}.
 % callbacks.erl includes this file. TextCode is logger/text.erl of the library. It is encoded,
-% because each copy of these funs would repeat it several times.
+% because each copy of these funs would repeat it several times. ReadHandler is handler.hrl, Owner
+% has our filter, and Hub is the table of the hub.
 %
-% A view is {Filters, Layout}. Layout is {keys, all | Keys} for our own layout with that metadata,
-% or {format, Fun} if the text of Fun(Event, IsHuge) is the message.
+% A layout is {keys, all | Keys} for our own layout with that metadata, or {format, Fun} if the text
+% of Fun(Event, IsHuge) is the message.
 
 Text = fun(Event, IsHuge) ->
     Bindings = #{'Event' => Event, 'IsHuge' => IsHuge},
@@ -76,41 +77,18 @@ HasConsole = fun() ->
     lists:member(console, Backends) orelse lists:member('Elixir.Logger.Backends.Console', Backends)
 end,
 
-% Each handler has a formatter, but many ignore it. Those of ssl and sasl get only their own events.
-Formats = fun(#{id := Id, module := Module, formatter := Formatter}) ->
-    Id =/= ssl_handler andalso Id =/= sasl
-        andalso (Module =:= logger_std_h orelse Module =:= logger_disk_log_h
-                 orelse Formatter =/= {logger_formatter, #{}})
-end,
-% OTP's preset filters hide no secrets: they choose by domain, and by the node of the group leader.
-OwnFilters = fun(#{filters := Filters}) ->
-    [Filter || {Id, Filter} <- Filters, case {Id, Filter} of
-        {remote_gl, {_, stop}} -> false;
-        {_, {_, {log, _, _}}} -> Id =/= domain andalso Id =/= no_domain;
-        _ -> true
-    end]
-end,
-% Returns the view of the handler that writes the node's log.
-ReadView = fun() ->
-    Handlers = logger:get_handler_config(),
-    case [Handler || #{id := default} = Handler <- Handlers] of
-        [] ->
-            Elixir = [Handler || #{module := 'Elixir.Logger.Handler'} = Handler <- Handlers],
-            case {lists:filter(Formats, Handlers), Elixir} of
-                {[#{formatter := Formatter} = First | _], _} ->
-                    {OwnFilters(First), FormatterLayout(Formatter)};
-                {[], [#{config := Config} = First | _]} ->
-                    {OwnFilters(First),
-                     case HasConsole() of true -> ConsoleLayout(Config); false -> {keys, []} end};
-                {[], []} ->
-                    {[], {keys, []}}
-            end;
-        [#{formatter := Formatter} = Default] ->
-            {OwnFilters(Default), FormatterLayout(Formatter)}
+% Returns the layout of the handler that writes the node's log. Fails if our filter does not belong
+% to Owner, because its events may then have missed the filters of that handler.
+ReadLayout = fun() ->
+    case ReadHandler() of
+        {Owner, none} ->
+            {keys, []};
+        {Owner, #{module := 'Elixir.Logger.Handler', config := Config}} ->
+            case HasConsole() of true -> ConsoleLayout(Config); false -> {keys, []} end;
+        {Owner, #{formatter := Formatter}} ->
+            FormatterLayout(Formatter)
     end
 end,
-% Returns whether a view runs code of the application, which may read any part of an event.
-NeedsAll = fun({Filters, {Kind, _}}) -> Filters =/= [] orelse Kind =:= format end,
 
 % Returns the message of an event, of at most about 8,000 characters.
 Message = fun(#{msg := {Kind, Said}} = Event, IsHuge) ->
@@ -118,9 +96,9 @@ Message = fun(#{msg := {Kind, Said}} = Event, IsHuge) ->
     if byte_size(Short) =< 8192 -> Short; true -> Text(Event, IsHuge) end
 end,
 % Returns a list with the entry for an event, or an empty one if the node would not print it. Fails
-% if a filter or the formatter does, or if one is new and may need metadata that was dropped.
+% if the formatter does, or if it is new and may need metadata that was dropped.
 Show = fun
-    Show({[], {keys, Keys}}, #{level := Level, meta := Meta} = Event, IsHuge) ->
+    Show({keys, Keys}, #{level := Level, meta := Meta} = Event, IsHuge) ->
         Pairs = case Keys of
             [] -> [];
             all -> Metadata(Meta);
@@ -130,59 +108,49 @@ Show = fun
           Message(Event, IsHuge)}];
     Show(_, #{is_partial := true}, _) ->
         error(is_partial);
-    Show({[], {format, Format}}, Event, IsHuge) ->
+    Show({format, Format}, Event, IsHuge) ->
         % Remove colours, and the newlines that separate the events in the node's log.
         <<_/binary>> = Line = unicode:characters_to_binary(Format(Event, IsHuge)),
         case string:trim(re:replace(Line, "\e\\[[0-9;]*m", "", [global, {return, binary}])) of
             <<>> -> [];
-            Plain -> Show({[], {keys, []}}, Event#{msg := {string, Plain}}, false)
-        end;
-    Show({[{Filter, Argument} | Filters], Layout}, Event, IsHuge) ->
-        case Filter(Event, Argument) of
-            stop -> [];
-            ignore -> Show({Filters, Layout}, Event, IsHuge);
-            #{level := _, msg := _, meta := _} = Changed -> Show({Filters, Layout}, Changed, IsHuge)
+            Plain -> Show({keys, []}, Event#{msg := {string, Plain}}, false)
         end
 end,
 
 % Returns a small event that stands for a large one. Commands with and without --unfiltered share
-% it, so `shown' has its entries in the node's view, or [missed]. They are made from the whole
-% event, because a filter may not recognize a secret that is cut.
+% it, so `shown' has its entries in the node's layout, or [missed]. A formatter gets the whole
+% event, because it may not recognize a secret that is cut.
 Shorten = fun(#{meta := Meta} = Event, IsHuge) ->
     Kept = maps:merge(maps:with([time, pid], Meta), maps:from_list(Metadata(Meta))),
     Short = Event#{msg := {string, Text(Event, IsHuge)}, meta := Kept},
     Short#{shown => try
-        View = ReadView(),
-        case NeedsAll(View) of
-            true -> Show(View, Event, IsHuge);
-            false -> Show(View, Short, false)
+        case ReadLayout() of
+            {format, _} = Layout -> Show(Layout, Event, IsHuge);
+            Layout -> Show(Layout, Short, false)
         end
     catch _:_ -> [missed]
     end}
 end,
-% Returns the entries of Events, and `missed' for each event that cannot be shown. The hub of a
-% version before 0.3.0 shortens events without the node's filters, and drops their `gl'. So an event
-% without `gl' counts as missed.
+% Returns the entries of Events, and `missed' for each event that cannot be shown.
 Entries = fun(Events, IsUnfiltered) ->
-    View = if IsUnfiltered -> {[], {keys, all}}; true -> catch ReadView() end,
-    HasViews = IsUnfiltered orelse ets:member(beamlink_logs_v1, has_views),
+    Layout = if IsUnfiltered -> {keys, all}; true -> catch ReadLayout() end,
     lists:flatmap(fun(Event) ->
         try
             case logger_filters:progress(Event, stop) =/= stop andalso Event of
                 false -> [];
                 #{shown := Shown} when not IsUnfiltered -> Shown;
-                #{meta := Meta} when HasViews; is_map_key(gl, Meta) -> Show(View, Event, false)
+                _ -> Show(Layout, Event, false)
             end
         catch _:_ -> [missed]
         end
     end, Events)
 end,
 % Tells the filter whether it may drop nested metadata. The node's handler can change at any time.
-CheckView = fun() ->
-    case catch NeedsAll(ReadView()) of
-        false -> ets:insert(beamlink_logs_v1, {drops_nested, true});
-        _ -> ets:delete(beamlink_logs_v1, drops_nested)
+CheckLayout = fun() ->
+    case catch ReadLayout() of
+        {format, _} -> ets:delete(Hub, drops_nested);
+        _ -> ets:insert(Hub, {drops_nested, true})
     end
 end,
 
-#{check_view => CheckView, entries => Entries, shorten => Shorten}.
+#{check_layout => CheckLayout, entries => Entries, shorten => Shorten}.

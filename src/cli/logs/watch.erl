@@ -3,16 +3,25 @@
 % node's handler decides what it shows. CallbacksFile is what callbacks.erl exports, and TextCode
 % is logger/text.erl of the library.
 %
-% All commands that watch this node share one primary filter, so a log call costs the same however
-% many watch. It sends each event to the hub, which passes it on to those that keep up. A handler
-% would not do: logger spawns to change one, which stops a node at its process limit, and it keeps
-% a dead one if two are removed at once.
+% All commands that watch this node share one filter, so a log call costs the same however many
+% watch. It sends each event to the hub, which passes it on to those that keep up. A handler would
+% not do: logger spawns to change one, which stops a node at its process limit, and it keeps a dead
+% one if two are removed at once.
+%
+% The filter's owner is `primary' or a handler (see handler.hrl). Each owner has a hub of its own,
+% because the commands with --unfiltered need a primary filter in any case.
 %
 % It is a job, so it gets Send, Sender, Receive, Dropped and OnExit (see beamlink::otp::job).
 
-#{admit_large := AdmitLarge, change_filters := ChangeFilters, filter := Filter} = CallbacksFile,
-#{check_view := CheckView, entries := Entries, shorten := Format} =
-    (map_get(view, CallbacksFile))(term_to_binary(TextCode)),
+#{filter := Filter, read_handler := ReadHandler, set_filters := SetFilters} = CallbacksFile,
+ReadOwner = fun() -> if IsUnfiltered -> primary; true -> element(1, ReadHandler()) end end,
+FilterOwner = ReadOwner(),
+Hub = case FilterOwner of
+    primary -> beamlink_logs_v1;
+    _ -> list_to_atom("beamlink_logs_v1_" ++ atom_to_list(FilterOwner))
+end,
+#{check_layout := CheckLayout, entries := Entries, shorten := Format} =
+    (map_get(view, CallbacksFile))(term_to_binary(TextCode), FilterOwner, Hub),
 
 % Large events are formatted first, so that they fill nobody's window. That runs the node's own
 % code, which may block, so another process does it. If that fails, they are passed on as they are.
@@ -37,7 +46,7 @@ Shorten = fun(Events) ->
 end,
 
 SetFilter = fun(Ours, Leaving) ->
-    sys:replace_state(logger, ChangeFilters(Ours, Leaving), infinity)
+    sys:replace_state(logger, SetFilters(FilterOwner, Hub, Ours, Leaving), infinity)
 end,
 
 Levels = [debug, info, notice, warning, error, critical, alert, emergency],
@@ -58,31 +67,29 @@ Serve = fun
             true -> Admitted;
             false -> Shorten(Admitted)
         end,
-        lists:member(check, Others) andalso CheckView(),
+        lists:member(check, Others) andalso CheckLayout(),
         Watchers = lists:foldl(Update, Before, Others),
         [Pass(Selected) || {_, Selection, Pass, _} <- maps:values(Watchers),
                            [_ | _] = Selected <- [ets:match_spec_run(Events, Selection)]],
         % Dropped events are reported after those that were admitted before them.
         {_, Waiting} = process_info(self(), message_queue_len),
-        (Waiting =:= 0 orelse ets:lookup_element(beamlink_logs_v1, bytes, 2) < 262144) andalso begin
-            ets:insert(beamlink_logs_v1, {bytes, 0}),
+        (Waiting =:= 0 orelse ets:lookup_element(Hub, bytes, 2) < 262144) andalso begin
+            ets:insert(Hub, {bytes, 0}),
             [atomics:add(Counters, 2, Count)
-             || {Level, Count} <- ets:select(beamlink_logs_v1, Counted),
-                _ <- [ets:update_counter(beamlink_logs_v1, Level, -Count)],
+             || {Level, Count} <- ets:select(Hub, Counted),
+                _ <- [ets:update_counter(Hub, Level, -Count)],
                 {Shown, _, _, Counters} <- maps:values(Watchers), lists:member(Level, Shown)]
         end,
         Serve(Watchers)
 end,
-Hub = fun(First) ->
+RunHub = fun(First) ->
     process_flag(priority, high),
-    ets:new(beamlink_logs_v1, [named_table, public, {write_concurrency, true}]),
-    Shared = [{shorten, AdmitLarge}, {has_views, true},
-              {format, fun(Event) -> Format(Event, false) end},
-              {format_huge, fun(Event) -> Format(Event, true) end}],
-    ets:insert(beamlink_logs_v1, Shared ++ [{Key, 0} || Key <- [bytes | Levels]]),
-    CheckView(),
+    ets:new(Hub, [named_table, public, {write_concurrency, true}]),
+    Shared = [{filter, {beamlink_logs, {Filter, {Hub, self()}}}}, {format, Format}],
+    ets:insert(Hub, Shared ++ [{Key, 0} || Key <- [bytes | Levels]]),
+    CheckLayout(),
     Serve(Update(First, #{})),
-    ets:delete(beamlink_logs_v1),
+    ets:delete(Hub),
     SetFilter([], self())
 end,
 
@@ -90,11 +97,11 @@ Window = atomics:new(2, []),
 Spec = [{#{level => Level}, [], ['$_']} || Level <- Wanted],
 Request = {watch, self(), {Wanted, ets:match_spec_compile(Spec), Sender(self(), Window), Window}},
 Join = fun Join() ->
-    case whereis(beamlink_logs_v1) of
+    case whereis(Hub) of
         undefined ->
             spawn_monitor(fun() ->
-                (catch register(beamlink_logs_v1, self())) =:= true andalso
-                    try Hub(Request) catch _:Failure -> exit(Failure) end
+                (catch register(Hub, self())) =:= true andalso
+                    try RunHub(Request) catch _:Failure -> exit(Failure) end
             end);
         Running ->
             Running ! Request,
@@ -107,13 +114,30 @@ Join = fun Join() ->
         {'DOWN', _, _, _, Reason} -> exit(Reason)
     end
 end,
-% Logger.add_translator/1 moves Elixir's filter behind ours, which then sees what it should hide.
+% A hub that was killed has left its filter.
+OnExit(fun(_) -> SetFilter([], none) end),
+Join(),
+ets:member(Hub, filter)
+    orelse exit(<<"an older version of beamlink logs is running on this node: stop it first">>),
+{_, {_, Argument}} = OurFilter = ets:lookup_element(Hub, filter, 2),
+
+% Throws a warning unless our filter is the last one, and in the right place. Otherwise it sees what
+% another filter should hide. Logger.add_translator/1, for example, moves Elixir's behind ours.
 CheckFilter = fun() ->
-    {Ids, _} = lists:unzip(map_get(filters, logger:get_primary_config())),
-    case {lists:last([none | Ids]), lists:member(beamlink_logs, Ids)} of
-        {beamlink_logs, _} -> ok;
-        {_, true} -> throw(<<"the node has changed its logger filters, so events may be missing">>);
-        {_, false} -> throw(<<"the node has removed our logger filter, so events may be missing">>)
+    Filters = case FilterOwner of
+        primary -> map_get(filters, logger:get_primary_config());
+        _ ->
+            case logger:get_handler_config(FilterOwner) of
+                {ok, Config} -> map_get(filters, Config);
+                {error, _} ->
+                    throw(["the node has removed its handler ", atom_to_binary(FilterOwner),
+                           ", so events may be missing, and its filters no longer hide anything"])
+            end
+    end,
+    case {lists:last([none | Filters]), ReadOwner(), lists:keymember(beamlink_logs, 1, Filters)} of
+        {{beamlink_logs, {_, Argument}}, FilterOwner, _} -> ok;
+        {_, _, true} -> throw("the node has changed its logger filters, so events may be missing");
+        {_, _, false} -> throw("the node has removed our logger filter, so events may be missing")
     end
 end,
 Loop = fun Loop(Reported) ->
@@ -131,7 +155,7 @@ Loop = fun Loop(Reported) ->
             Loop(max(Count, Reported));
         check ->
             erlang:send_after(300, self(), check),
-            catch beamlink_logs_v1 ! check,
+            catch Hub ! check,
             self() ! {dropped, atomics:get(Window, 2)},
             CheckFilter(),
             Loop(Reported);
@@ -139,10 +163,7 @@ Loop = fun Loop(Reported) ->
             exit(Reason)
     end
 end,
-% A hub that was killed has left its filter.
-OnExit(fun(_) -> SetFilter([], none) end),
-Join(),
-SetFilter([{beamlink_logs, {Filter, []}}], none),
+SetFilter([OurFilter], none),
 Send([ready]),
 process_flag(priority, low),
 self() ! check,

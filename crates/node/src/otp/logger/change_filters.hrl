@@ -1,5 +1,5 @@
-% A fun that replaces the filters of Owner, which is `primary' or the id of a handler, by what Change
-% returns for them. It does nothing if there is no such handler. Each callbacks.erl includes it.
+% A fun that replaces the filters of Owner by what Change returns for them. Owner is `primary' or
+% the id of a handler, and nothing changes if that handler is gone. Each callbacks.erl includes it.
 %
 % Call it inside the logger process, where no other change can come between reading and writing.
 fun(Owner, Change) ->
