@@ -39,7 +39,7 @@ pub(crate) fn knows(beam: &mut BeamNode, node: &Node, expected: bool) {
 
 /// Waits until these are the messages that the listener of the BEAM has got.
 #[track_caller]
-fn has_heard(beam: &mut BeamNode, messages: &str) {
+pub(super) fn has_heard(beam: &mut BeamNode, messages: &str) {
     let heard = format!("heard = Fixture.PubSub.heard(\"t\"); heard == {messages} || heard");
     beam.wait_until(&heard, "true", LIMIT);
 }
@@ -236,7 +236,7 @@ fn a_broadcast_fails_only_if_no_node_has_had_its_pubsub() {
         let node = ground.node(OWN, true);
         let send = |name| ground.run(node.pubsub(name).unwrap().broadcast("t", &1));
         let denied = |name: &str| Err(PubSubError::NotRunning(name.to_owned()));
-        assert_eq!(send("Late"), Ok(()), "without a peer");
+        assert_eq!(send("Late"), denied("Late"), "without a peer");
         let _other = ground.node("zz_maint_other@localhost", true);
         ground.connect(&node, "zz_maint_other");
         assert_eq!(send("Late"), Ok(()), "without a BEAM");

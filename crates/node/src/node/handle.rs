@@ -42,6 +42,8 @@ pub struct NodeHandle {
     /// Whether the node may look for peers and accept BEAMs. After `NodeBuilder::prepare`, it is
     /// false until `Unjoined::join`, unless the node is supervised.
     pub(super) joined: watch::Sender<bool>,
+    /// Whether the node has discovery or peers, and so connects by itself once it has joined.
+    pub(super) finds_peers: bool,
     /// Its sender is dropped when the node stops.
     pub(super) ended: watch::Receiver<()>,
 }
@@ -49,6 +51,14 @@ pub struct NodeHandle {
 impl NodeHandle {
     pub(super) fn inner(&self) -> &NodeHandle {
         self
+    }
+
+    /// Lets the node look for its cluster, and accept its nodes.
+    pub(super) fn join(&self) {
+        self.joined.send_replace(true);
+        if self.finds_peers {
+            self.runtime.expect_first_connection();
+        }
     }
 }
 

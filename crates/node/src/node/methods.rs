@@ -93,7 +93,7 @@ impl NodeHandle {
     /// In a box, so that the code is not compiled again in the caller's crate.
     fn connecting<'a>(&'a self, peer: &'a NodeName) -> BoxFuture<'a, Result<(), DialError>> {
         let mut ended = self.ended.clone();
-        self.joined.send_replace(true);
+        self.join();
         let connected = async {
             self.visibility.permit(peer, self.address).await?;
             self.runtime.connect(peer, self.address).await

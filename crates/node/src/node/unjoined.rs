@@ -17,7 +17,7 @@ impl Unjoined {
     /// Begins to look for the cluster, and to accept its nodes. It waits for no connection.
     #[must_use = "a node that is dropped leaves the cluster"]
     pub fn join(self) -> Node {
-        self.0.handle.joined.send_replace(true);
+        self.0.handle.join();
         self.0
     }
 }

@@ -70,7 +70,7 @@ use crate::{Cookie, NodeName};
 use attached::Attached;
 use cookies::Cookies;
 pub(crate) use peers::Connection;
-use peers::{Challenges, Noks, UserTimeouts, ticker};
+use peers::{Challenges, FirstConnection, Noks, UserTimeouts, ticker};
 use processes::{Budget, Entry, Handles, Lifecycle, Names, shrink};
 use reconnect::Reconnector;
 use shared::Shared;
@@ -164,6 +164,7 @@ struct Core {
     peers: RwLock<HashMap<Atom, Arc<Connection>>>,
     table: Mutex<ConnectionTable>,
     noks: Mutex<Noks>,
+    first_connection: FirstConnection,
     /// Locked while a connection begins or ends, so that all processes notice these changes in the same order.
     changes: Mutex<Stopped>,
     common: Arc<Common>,
@@ -262,6 +263,7 @@ impl Runtime {
             peers: RwLock::default(),
             table: Mutex::new(ConnectionTable::new(settings.name.clone())),
             noks: Mutex::default(),
+            first_connection: FirstConnection::default(),
             changes: Mutex::default(),
             common,
             spawner: OnceLock::new(),

@@ -273,6 +273,8 @@ impl NodeBuilder {
         let strategies = heartbeats.map(Prepared::new).into_iter();
         let strategies = strategies.chain(self.strategies.iter().map(Wanted::prepare));
         let dials = self.cluster.dials;
+        let finds_peers =
+            self.gossip.is_some() || !self.strategies.is_empty() || !self.peers.is_empty();
         let driver = cluster::Driver::new(cluster::DriverSettings {
             runtime: runtime.clone(),
             shared: shared.clone(),
@@ -309,8 +311,12 @@ impl NodeBuilder {
             address,
             expects_exesdb: self.wording.expects_exesdb,
             joined,
+            finds_peers,
             ended: ended.clone(),
         };
+        if joins {
+            handle.join();
+        }
         let node = Node {
             driver: task::spawn(driver.run(peer_events, ended)),
             last_life,

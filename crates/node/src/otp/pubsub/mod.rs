@@ -30,8 +30,8 @@
 //! ```
 //!
 //! The library works with `phoenix_pubsub` 2.0 and later, with the default adapter and any pool
-//! size. A broadcast goes to all nodes that are connected at that moment. A program that has just
-//! started can wait for a connection with [`Node::connect`](crate::Node::connect). A
+//! size. A broadcast goes to all nodes that are connected at that moment, but a node that has just
+//! started [waits for its first connection](PubSub::broadcast). A
 //! [supervised](crate::node::NodeBuilder::from_stdin) program reaches all nodes of its parent's
 //! cluster. A topic without subscribers is not an error, but a PubSub that no node has is:
 //! see [`PubSubError::NotRunning`].
@@ -97,9 +97,11 @@ pub enum PubSubError {
     /// All connected BEAMs, at least one, say that they do not run this PubSub, none has been seen
     /// with it since this node started, and nothing subscribes to it here. The broadcast was sent
     /// all the same. A node that does not answer within a second counts as running it.
+    ///
+    /// It is also the error if this node has never had a connection, and nothing subscribes here.
     #[error(
-        "no connected node runs the PubSub {0:?}: check its spelling, or wait until the \
-         application has started"
+        "no connected node runs the PubSub {0:?}: check its spelling, see the log for refused \
+         connections, or wait until the application has started"
     )]
     NotRunning(String),
     /// Another process of this node is registered under a name that subscriptions need.
@@ -257,7 +259,8 @@ impl PubSub {
 
     /// Waits until all connected nodes send their broadcasts to the subscriptions of this node.
     /// [`Node::serve_parent`](crate::Node::serve_parent) does this by itself. The [module](self)
-    /// has an example. It logs a warning if [no node runs the PubSub](PubSubError::NotRunning).
+    /// has an example. It logs a warning if [no node runs the PubSub](PubSubError::NotRunning), and
+    /// does not wait for a first connection.
     ///
     /// # Errors
     /// [`PubSubError::Unconfirmed`] if a node does not answer within 5 s, or if a visitor that
@@ -276,15 +279,23 @@ impl PubSub {
 
     /// Fails if no node runs the PubSub.
     async fn check_running(&self) -> Result<(), PubSubError> {
-        if !self.existence.is_denied(&self.runtime, &self.group).await {
+        let has_had_connection = self.runtime.has_had_connection();
+        if has_had_connection && !self.existence.is_denied(&self.runtime, &self.group).await {
             return Ok(());
         }
+        Err(self.not_running())
+    }
+
+    fn not_running(&self) -> PubSubError {
         let name = self.group.as_str().strip_circumfix("Elixir.", ADAPTER);
-        Err(PubSubError::NotRunning(name.unwrap_or_default().to_owned()))
+        PubSubError::NotRunning(name.unwrap_or_default().to_owned())
     }
 
     /// Sends a message to the subscribers of a topic on all nodes (`Phoenix.PubSub.broadcast/3`). Waits while 256 KiB are
     /// queued for one of the nodes.
+    ///
+    /// If a node with discovery or peers has never had a connection, this waits for the first one,
+    /// until 15 s after joining began. The subscribers on this node get the message before that.
     ///
     /// If a supervised program is still connecting to a node of its parent, the message is kept
     /// until that succeeds or the node leaves. [`Node::flush`](crate::Node::flush) waits for it.
@@ -331,7 +342,7 @@ impl PubSub {
     ) -> Result<(), PubSubError> {
         let message = plain(message)?;
         if node == self.runtime.name() {
-            return self.to_own(topic, &message, None);
+            return self.to_own(topic, &message, None).map(drop);
         }
         let forward = Forward {
             topic,
@@ -404,7 +415,13 @@ impl PubSub {
         // error tells the caller that nobody has received the message.
         let lasting = self.runtime.lasting_line(TURN_LIMIT).await;
         let lasting = lasting.map_err(SendError::NotConnected)?;
-        self.to_own(topic, message, except)?;
+        let is_subscribed = self.to_own(topic, message, except)?;
+        // Box the wait, so that it does not enlarge the future of every broadcast.
+        if !self.runtime.has_had_connection()
+            && !Box::pin(self.runtime.await_first_connection()).await
+        {
+            return is_subscribed.ok_or_else(|| self.not_running());
+        }
         let forward = Forward {
             topic,
             message,
@@ -444,7 +461,7 @@ impl PubSub {
             false => Ok(()),
         };
         sent.into_iter().collect::<Result<(), _>>()?;
-        if !self.existence.is_known() && self.runtime.shared::<Listener>(&self.group).is_none() {
+        if !self.existence.is_known() && !is_subscribed {
             // Box this rare future, so that it does not enlarge that of every broadcast.
             Box::pin(self.check_running()).await?;
         }
@@ -509,16 +526,18 @@ impl PubSub {
         Ok(self.runtime.queue_for(node, size, resume))
     }
 
+    /// Delivers a message to the subscribers on this node. Returns false if the PubSub has none.
     fn to_own(
         &self,
         topic: &str,
         message: &Content,
         except: Option<&Arc<Waiting>>,
-    ) -> Result<(), PubSubError> {
-        if let Some(listener) = self.runtime.shared::<Listener>(&self.group) {
-            listener.deliver(topic, &message.payload()?, except);
-        }
-        Ok(())
+    ) -> Result<bool, PubSubError> {
+        let Some(listener) = self.runtime.shared::<Listener>(&self.group) else {
+            return Ok(false);
+        };
+        listener.deliver(topic, &message.payload()?, except);
+        Ok(true)
     }
 
     async fn send(&self, to: &Destination, forward: &Forward<'_>) -> Result<(), PubSubError> {
