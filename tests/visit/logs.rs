@@ -312,10 +312,12 @@ fn a_killed_hub_leaves_no_filter_and_fails_the_command() {
 fn the_hub_of_an_older_version_is_refused() {
     with_one(|ground| {
         ground.beam.value(
-            "hub = fn -> :ets.new(:beamlink_logs_v1, [:named_table]); \
-             receive do: ({:watch, pid, _} -> send(pid, :welcome)); Process.sleep(:infinity) end; \
+            "hub = fn -> :ets.insert(:ets.new(:beamlink_logs_v1, [:named_table]), {:shorten, 1}); \
+             :persistent_term.put(:has_table, true); Process.sleep(:infinity) end; \
              Process.register(spawn(hub), :beamlink_logs_v1)",
         );
+        let has_table = ":persistent_term.get(:has_table, false)";
+        ground.beam.wait_until(has_table, "true", LIMIT);
         ground.expect_failure(&["logs", PEER, "--timeout", "20s"], 17, &["older version"]);
         assert_eq!(ground.beam.value(FILTERS), "0");
     });

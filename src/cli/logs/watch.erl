@@ -114,27 +114,29 @@ Join = fun Join() ->
         {'DOWN', _, _, _, Reason} -> exit(Reason)
     end
 end,
+% Refuse to run beside a version before 0.4.0, whose table has this key. It calls the filters of the
+% handler, and so also ours.
+(catch ets:member(beamlink_logs_v1, shorten)) =:= true
+    andalso exit(<<"an older version of beamlink logs is running on this node: stop it first">>),
 % A hub that was killed has left its filter.
 OnExit(fun(_) -> SetFilter([], none) end),
 Join(),
-ets:member(Hub, filter)
-    orelse exit(<<"an older version of beamlink logs is running on this node: stop it first">>),
 {_, {_, Argument}} = OurFilter = ets:lookup_element(Hub, filter, 2),
 
 % Throws a warning unless our filter is the last one, and in the right place. Otherwise it sees what
 % another filter should hide. Logger.add_translator/1, for example, moves Elixir's behind ours.
 CheckFilter = fun() ->
-    Filters = case FilterOwner of
-        primary -> map_get(filters, logger:get_primary_config());
+    RightOwner = ReadOwner(),
+    % Check the ids, too, because a handler loses its id before its configuration is deleted.
+    HasHandler = lists:member(FilterOwner, logger:get_handler_ids()),
+    Filters = case {FilterOwner, HasHandler andalso logger:get_handler_config(FilterOwner)} of
+        {primary, _} -> map_get(filters, logger:get_primary_config());
+        {_, {ok, Config}} -> map_get(filters, Config);
         _ ->
-            case logger:get_handler_config(FilterOwner) of
-                {ok, Config} -> map_get(filters, Config);
-                {error, _} ->
-                    throw(["the node has removed its handler ", atom_to_binary(FilterOwner),
-                           ", so events may be missing, and its filters no longer hide anything"])
-            end
+            throw(["the node has removed its handler ", atom_to_binary(FilterOwner),
+                   ", so events may be missing, and its filters no longer hide anything"])
     end,
-    case {lists:last([none | Filters]), ReadOwner(), lists:keymember(beamlink_logs, 1, Filters)} of
+    case {lists:last([none | Filters]), RightOwner, lists:keymember(beamlink_logs, 1, Filters)} of
         {{beamlink_logs, {_, Argument}}, FilterOwner, _} -> ok;
         {_, _, true} -> throw("the node has changed its logger filters, so events may be missing");
         {_, _, false} -> throw("the node has removed our logger filter, so events may be missing")
