@@ -3,7 +3,9 @@
 
 % These parts are compiled for speed. A process that logs runs them only for a large or huge event.
 ReadHandler = (fun() -> script:include("handler.hrl") end)(),
-View = fun(TextCode, Owner, Hub) when is_binary(TextCode) -> script:include("view.hrl") end,
+View = fun(TextCode, Owner, Hub) when is_binary(TextCode), is_atom(Owner), is_atom(Hub) ->
+    script:include("view.hrl")
+end,
 
 Fits = script:include("../../probe/script/fits.hrl"),
 

@@ -80,12 +80,14 @@ end,
 % Returns the layout of the handler that writes the node's log. Fails if our filter does not belong
 % to Owner, because its events may then have missed the filters of that handler.
 ReadLayout = fun() ->
-    case ReadHandler() of
-        {Owner, none} ->
+    {RightOwner, Handler} = ReadHandler(),
+    RightOwner =:= Owner orelse error(other_owner),
+    case Handler of
+        none ->
             {keys, []};
-        {Owner, #{module := 'Elixir.Logger.Handler', config := Config}} ->
+        #{module := 'Elixir.Logger.Handler', config := Config} ->
             case HasConsole() of true -> ConsoleLayout(Config); false -> {keys, []} end;
-        {Owner, #{formatter := Formatter}} ->
+        #{formatter := Formatter} ->
             FormatterLayout(Formatter)
     end
 end,
