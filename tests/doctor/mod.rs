@@ -8,6 +8,7 @@ mod causes;
 mod changes;
 mod first_remedies;
 pub(crate) mod ground;
+mod guests;
 mod healthy;
 mod members;
 mod mnesia;

@@ -130,16 +130,24 @@ fn wait() -> Steps {
         .role(Role::Wait)
 }
 
-/// Returns the remedy for an erased store, with the command `import`.
-pub(crate) fn restore(import: String) -> Steps {
-    passive("stop no node, and follow the section \"Restore\" of docs/BACKUP.md. Wait until ")
-        + wait()
-        + passive(". Take steps 1 and 2 of section 6 of docs/EXESDB.md. Run ")
-            .command(import)
-            .text(
-                ", where DIR is the directory of the backup, or an export. To do without the \
-                 events, stop `beamlink join` and run it again",
-            )
+/// Returns the remedy for an erased store. `host` has the backup that `command` names. It is `None`
+/// if the command has the placeholder `DIR`.
+pub(crate) fn restore(command: String, host: Option<&str>) -> Steps {
+    let run = match host {
+        Some(host) => {
+            passive(format!(". On {host}, as the owner of the backup, run ")).command(command)
+        }
+        None => passive(". Run ")
+            .command(command)
+            .text(", where DIR is the directory of a backup, or an export"),
+    };
+    stop_writes()
+        + passive(". Wait until each node of the store runs")
+        + run
+        + passive(
+            ". If it prints a plan and another command, read the plan before you run that. Then \
+             start the writes",
+        )
 }
 
 fn by_hand() -> Steps {
@@ -873,7 +881,8 @@ codes! {
         ),
         more: "An ExESDB node that is alone in its store deletes its events when it meets another \
             node, so save them first: see docs/BACKUP.md. A node without a strategy is no fault, \
-            and neither is a `single` node of ExESDB.",
+            and neither is a `single` node of ExESDB. ExESDB's gateways count as alone while no \
+            node has a store.",
     }
     Partitioned = "partitioned", Whole, Fault {
         title: "The cluster is partitioned",
@@ -1013,9 +1022,11 @@ codes! {
     StoreErased = "store-erased", ExEsdb, Fault {
         title: "A store has lost its events",
         means: "the store was erased, and applications now write to new, empty streams",
-        remedy: restore("beamlink events import DIR --keep-both".to_owned()),
-        more: "Only a running `join` reports this: see docs/MONITORING.md. The finding ends early \
-            in an import, so wait until that has succeeded.",
+        remedy: restore("beamlink events restore DIR".to_owned(), None),
+        more: "Only a running `join` with `--backup` or `--http` notices this, and the doctor asks \
+            it. Add `--alone` if the store has only one member. The finding can end before the \
+            restore has. To do without the events, move the backup's marked files away \
+            (docs/BACKUP.md), and restart `join`.",
     }
     MemberDown = "member-down", ExEsdb, Fault {
         title: "A store member does not answer",
@@ -1023,7 +1034,7 @@ codes! {
         remedy: joins("start the node if it is down, and stop no node until ") + wait()
             + connects(
             ". Only if it is gone for good, remove it with the command that the doctor prints"
-        ),
+        ).role(Role::Removal),
         more: "A node counts as a member until it is removed, and may still be named as the \
             leader. For a store that is not ExESDB's, use its application's tools instead.",
     }

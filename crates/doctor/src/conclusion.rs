@@ -111,11 +111,14 @@ mod tests {
     #[test]
     fn a_grave_fault_is_worse_than_a_likelier_cause() {
         use Code::{ClusterMonitorCrashes, MemberDown, NoQuorum, NodeUnknown};
+        use Code::{StoreErased, SwarmStuck};
         for (codes, headline, worst) in [
             (&[][..], "healthy", None),
             (&[ClusterMonitorCrashes], "healthy, 1 hint", None),
             (&[MemberDown, NodeUnknown], "2 faults", Some(MemberDown)),
             (&[NodeUnknown, NoQuorum], "2 faults", Some(NoQuorum)),
+            (&[SwarmStuck, NoQuorum], "2 faults", Some(SwarmStuck)),
+            (&[SwarmStuck, StoreErased], "2 faults", Some(StoreErased)),
         ] {
             let finding = |code: &Code| Finding::new(*code, Subject::Nodes(Vec::new()), "seen");
             let found = ranked(codes.iter().map(finding).collect());

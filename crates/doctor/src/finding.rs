@@ -308,10 +308,16 @@ pub(crate) fn nodes(finding: &Finding) -> Vec<String> {
 }
 
 /// Sorts findings and removes consecutive duplicates. Faults come before hints, and within each
-/// group the likeliest cause comes first, in the order of [`Code::ALL`].
+/// group the likeliest cause comes first, in the order of [`Code::ALL`]. Only a stuck Swarm
+/// yields to an erased store, because it often ends by itself after the nodes have started.
 pub fn ranked(mut findings: Vec<Finding>) -> Vec<Finding> {
+    let is_erased = |finding: &Finding| finding.code == Code::StoreErased;
+    let has_erased = findings.iter().any(is_erased);
+    let key = |finding: &Finding| match finding.code {
+        Code::SwarmStuck if has_erased => (finding.severity, Code::StoreErased, true),
+        code => (finding.severity, code, false),
+    };
     findings.sort_by(|one, other| {
-        let key = |finding: &Finding| (finding.severity, finding.code);
         key(one)
             .cmp(&key(other))
             .then_with(|| one.subject.cmp(&other.subject))

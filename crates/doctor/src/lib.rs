@@ -40,17 +40,17 @@ pub use conclusion::{Conclusion, worst_fault};
 pub use finding::{Finding, Subject, ranked};
 pub use findings::findings;
 #[doc(hidden)]
-pub use findings::judgements;
+pub use findings::{erased_stores, judgements};
 #[doc(hidden)]
 pub use remedy::{Outline, without_precaution};
 pub use round::{Doctor, Report};
 pub use settings::Checked;
 pub use severity::Severity;
 pub use sources::Sources;
-#[doc(hidden)]
-pub use survey::gossip_secrets_of;
 pub use survey::{
     ConnectedPeers, Environment, Examined, Facts, Interface, Limits, Matrix, Mnesia, Obstacle,
     Origin, Other, PeerAnswers, Reach, Refused, Services, Stage, Store, Stores, Strategy, Survey,
 };
+#[doc(hidden)]
+pub use survey::{Loss, gossip_secrets_of};
 pub use troubleshooting::troubleshooting;

@@ -51,6 +51,8 @@ pub(crate) enum Role {
     IfExEsdb,
     /// The advice to repair a store that is not ExESDB's with the tools of its application.
     OtherTools,
+    /// The advice for a member that is gone for good, which replaces the steps before it.
+    Removal,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

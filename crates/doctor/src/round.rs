@@ -260,15 +260,28 @@ impl Doctor {
     }
 
     /// Returns whether nothing that was wanted could be examined. If no node is to be asked,
-    /// heartbeats are enough.
+    /// heartbeats are enough. Guests prove nothing, unless the user has named only guests.
     #[doc(hidden)]
     pub fn could_not_look(&self, report: &Report) -> bool {
         let is_unsupported = |finding: &Finding| finding.code == Code::VersionUnsupported;
         match self.sections.as_slice() {
             [Section::ExEsdb] if report.findings.iter().any(is_unsupported) => true,
             [Section::Host] => false,
-            _ => report.answered() == 0 && (self.asks_nodes() || report.heard.nodes().is_empty()),
+            _ if report.nodes.iter().any(Examined::is_answering_beam) => false,
+            _ if self.names_only_answering_guests(report) => false,
+            _ => {
+                let mut heard = report.heard.nodes().iter();
+                self.asks_nodes() || !heard.any(|heard| heard.node.is_of_member())
+            }
         }
+    }
+
+    fn names_only_answering_guests(&self, report: &Report) -> bool {
+        let is_answering_guest = |(name, _): &(NodeName, _)| {
+            let mut named = report.nodes.iter().filter(|node| node.node == *name);
+            named.any(|node| node.is_guest() && node.facts.is_some())
+        };
+        !self.nodes.is_empty() && self.nodes.iter().all(is_answering_guest)
     }
 
     async fn this_host(&self) -> Option<(host::Facts, Vec<Finding>)> {
@@ -300,6 +313,7 @@ impl Doctor {
             listen: self.wants(Section::Discovery).then_some(self.listen),
             follows: self.asks_nodes(),
             stores: self.wants(Section::ExEsdb),
+            losses: self.wants(Section::ExEsdb) && !sources.ignores_losses,
             pairs: self.wants(Section::Whole),
         };
         let (mut survey, recording, candidates) = Visits::survey(scope, begun).await;

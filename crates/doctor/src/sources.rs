@@ -44,6 +44,7 @@ pub struct Sources {
     pub(super) guessed: Vec<NodeName>,
     pub(super) via: Option<Via>,
     pub(super) expects_exesdb: bool,
+    pub(super) ignores_losses: bool,
     pub(super) named_by: Option<String>,
     pub(super) is_gossip_authenticated: bool,
     pub(super) gossip_also_at: Vec<Ipv4Addr>,
@@ -139,6 +140,13 @@ impl Sources {
     /// ```
     pub fn exesdb(mut self, is_expected: bool) -> Sources {
         self.expects_exesdb = is_expected;
+        self
+    }
+
+    /// Does not ask the guests whether a store has lost events.
+    #[doc(hidden)]
+    pub fn ignoring_losses(mut self) -> Sources {
+        self.ignores_losses = true;
         self
     }
 

@@ -471,6 +471,16 @@ pub(super) fn nobody(report: &Report) -> String {
         Some(code) => format!("see beamlink explain {code}"),
         None => "beamlink doctor --only nodes shows why".to_owned(),
     };
+    let (guests, members): (Vec<&Examined>, Vec<&Examined>) =
+        report.nodes.iter().partition(|node| node.is_guest());
+    if guests.iter().any(|guest| guest.facts.is_some()) {
+        return match members.as_slice() {
+            [] => "only guests answered, and no other node was found; start the cluster, or \
+                specify one of its nodes"
+                .to_owned(),
+            _ => format!("only guests answered; {why}"),
+        };
+    }
     match report.nodes.as_slice() {
         [] => "no node was given, no heartbeat arrived, and no node of this host has answered; \
             specify a node"

@@ -54,7 +54,7 @@ pub(super) fn blame_own(found: Vec<Finding>, survey: &Survey) -> Vec<Finding> {
 /// refuse the cookie. The doctor has then most likely taken its cookie from that node.
 pub(super) fn odd_node(survey: &Survey) -> Option<(&Examined, Vec<&NodeName>)> {
     let accepting = survey.nodes.iter();
-    let accepting = accepting.filter(|node| node.is_connected() && node.node.is_of_member());
+    let accepting = accepting.filter(|node| node.is_connected() && !node.is_guest());
     let [odd] = Vec::from_iter(accepting)[..] else {
         return None;
     };
@@ -64,10 +64,11 @@ pub(super) fn odd_node(survey: &Survey) -> Option<(&Examined, Vec<&NodeName>)> {
     // basename. The others, such as nodes with peers of their own, may be a second cluster, which
     // is no reason to change the cookie of `odd`.
     refusing.retain(|node| {
-        matches!(
+        let belongs = matches!(
             judge(node),
             Belonging::Member(_) | Belonging::Doubtful(Difference::Basename)
-        )
+        );
+        belongs && node.is_of_member()
     });
     (odd.is_alone() && refusing.len() > 1).then_some((odd, refusing))
 }

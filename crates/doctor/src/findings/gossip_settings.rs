@@ -117,7 +117,7 @@ fn plain(survey: &Survey) -> Vec<Finding> {
         let rows = survey.heartbeats.nodes().iter();
         let rows = rows.filter(|row| !survey.heartbeats.is_authenticated(row));
         let keys = rows.map(|row| (row.node.clone(), row.key)).collect();
-        let Some(Split::Odd(Key::Secret(_), odd)) = Split::of(keys) else {
+        let Some(Split::Odd(Key::Secret(_), odd)) = Split::beside_guests(keys, survey) else {
             return Vec::new();
         };
         let plain = odd.into_iter().filter(|(_, key)| *key == Key::Plain);
@@ -165,6 +165,7 @@ fn differences(survey: &Survey, is_authenticated: bool) -> Vec<Finding> {
     // Releases of ExESDB differ in which secret they use if the variable is not set.
     secrets.retain(|(node, secret)| secret.is_some() || has_setting(all, node, |_| false));
     let mut found = differing_from_members(
+        survey,
         secrets,
         &untied,
         |secret| match secret {
@@ -177,6 +178,7 @@ fn differences(survey: &Survey, is_authenticated: bool) -> Vec<Finding> {
     let mut addresses = of(|strategy| Some(strategy.multicast_addr.to_string()));
     addresses.retain(|(node, _)| has_setting(all, node, Environment::sets_address));
     found.extend(differing_from_members(
+        survey,
         addresses,
         &untied,
         |_| Code::AddressDiffers,
@@ -186,6 +188,7 @@ fn differences(survey: &Survey, is_authenticated: bool) -> Vec<Finding> {
     let mut ports = of(|strategy| Some(strategy.port.to_string()));
     ports.retain(|(node, _)| has_setting(all, node, Environment::sets_port));
     found.extend(differing_from_members(
+        survey,
         ports,
         &untied,
         |_| Code::PortDiffers,

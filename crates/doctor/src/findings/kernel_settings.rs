@@ -3,12 +3,14 @@
 use super::majority::{differing, each};
 use crate::code::Code;
 use crate::finding::Finding;
-use crate::survey::{Examined, Facts};
+use crate::survey::{Facts, Survey};
 
-pub(super) fn findings(all: &[Examined]) -> Vec<Finding> {
+pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
+    let all = &survey.nodes;
     let ticktimes = each(all, |facts| facts.net_ticktime);
     let seconds = |seconds: &i64| format!("{seconds} s");
     let mut found = differing(
+        survey,
         ticktimes,
         |_| Code::TicktimeDiffers,
         "net_ticktime",
@@ -32,6 +34,7 @@ pub(super) fn findings(all: &[Examined]) -> Vec<Finding> {
         (connect_all, "connect_all"),
     ] {
         found.extend(differing(
+            survey,
             values,
             |_| Code::KernelDiffers,
             what,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
-use crate::survey::{Examined, Facts};
+use crate::survey::{Examined, Facts, Survey};
 
 /// Values that should be equal and are not.
 #[derive(Debug, PartialEq, Eq)]
@@ -37,6 +37,22 @@ impl<T: Ord + Clone> Split<T> {
             _ => Some(Split::Tied(values)),
         }
     }
+
+    /// Does the same, but guests join no majority unless only they have a value.
+    pub(super) fn beside_guests(values: Vec<(NodeName, T)>, survey: &Survey) -> Option<Split<T>> {
+        let (is_guest, mut members) = (survey.guests(), values.clone());
+        members.retain(|(node, _)| !is_guest(node));
+        let Some((_, first)) = members.first().cloned() else {
+            return Split::of(values);
+        };
+        let common = match Split::of(members) {
+            Some(Split::Tied(_)) => return Some(Split::Tied(values)),
+            Some(Split::Odd(common, _)) => common,
+            None => first,
+        };
+        let odd = Vec::from_iter(values.into_iter().filter(|(_, value)| *value != common));
+        (!odd.is_empty()).then_some(Split::Odd(common, odd))
+    }
 }
 
 /// Returns the subject of a finding about these nodes.
@@ -65,28 +81,32 @@ pub(super) fn each<'a, T>(
 
 /// Returns a finding for each node that differs from the majority, or one for all nodes if there is no majority.
 pub(super) fn differing<T: Ord + Clone>(
+    survey: &Survey,
     values: Vec<(NodeName, T)>,
     code: impl Fn(&T) -> Code,
     what: &str,
     show: impl Fn(&T) -> String,
 ) -> Vec<Finding> {
-    differing_from_members(values, &[], code, what, show)
+    differing_from_members(survey, values, &[], code, what, show)
 }
 
 /// Returns the same findings as `differing`, except that the nodes in `untied`, which may belong to
 /// another cluster, cannot form the majority. If several other nodes agree on a value and are the
 /// majority among the rest, that value counts as right.
 pub(super) fn differing_from_members<T: Ord + Clone>(
+    survey: &Survey,
     values: Vec<(NodeName, T)>,
     untied: &[NodeName],
     code: impl Fn(&T) -> Code,
     what: &str,
     show: impl Fn(&T) -> String,
 ) -> Vec<Finding> {
-    let mut members = values.clone();
+    let (is_guest, mut members) = (survey.guests(), values.clone());
+    members.retain(|(node, _)| !is_guest(node));
+    let count = members.len();
     members.retain(|(node, _)| !untied.contains(node));
     let of_members = match (Split::of(members.clone()), members.as_slice()) {
-        _ if members.len() == values.len() => None,
+        _ if members.len() == count => None,
         (Some(Split::Odd(common, _)), _) => Some(common),
         (None, [(_, common), _, ..]) => Some(common.clone()),
         _ => None,
@@ -97,7 +117,10 @@ pub(super) fn differing_from_members<T: Ord + Clone>(
             let odd = odd.cloned().collect();
             (Some(Split::Odd(common, odd)), "the members")
         }
-        None => (Split::of(values.clone()), "most other nodes"),
+        None => (
+            Split::beside_guests(values.clone(), survey),
+            "most other nodes",
+        ),
     };
     let evidence = |mut finding: Finding| {
         for (node, value) in &values {
@@ -142,6 +165,28 @@ mod tests {
         let name = |at| format!("n{at}@h").parse().unwrap();
         let values = values.iter().enumerate();
         Split::of(values.map(|(at, value)| (name(at), *value)).collect())
+    }
+
+    #[test]
+    fn guests_neither_outvote_a_member_nor_break_a_tie() {
+        let odd = |members: &[u8], guests: &[u8]| {
+            let named = |prefix, values: &[u8]| {
+                let name = |at| format!("{prefix}{at}@h").parse::<NodeName>().unwrap();
+                Vec::from_iter((0..).map(name).zip(values.to_vec()))
+            };
+            let values = [named("n", members), named("zz_maint_", guests)].concat();
+            match Split::beside_guests(values, &Survey::default()) {
+                Some(Split::Odd(_, odd)) => {
+                    Some(Vec::from_iter(odd.iter().map(|(_, value)| *value)))
+                }
+                Some(Split::Tied(_)) => None,
+                None => Some(Vec::new()),
+            }
+        };
+        assert_eq!(odd(&[1], &[2, 2]), Some(vec![2, 2]));
+        assert_eq!(odd(&[1, 2], &[2]), None);
+        assert_eq!(odd(&[1], &[1]), Some(vec![]));
+        assert_eq!(odd(&[], &[1, 2, 2]), Some(vec![1]));
     }
 
     #[test]

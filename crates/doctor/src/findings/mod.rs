@@ -58,6 +58,7 @@ pub(super) use datagrams::findings as of_datagrams;
 #[cfg(feature = "dns")]
 pub(super) use dns::findings as of_dns;
 pub(super) use doubt::share_condition;
+pub use exesdb::erased::erased_stores;
 pub(super) use gossip_address::findings as of_gossip_address;
 pub(super) use host::findings as of_host;
 pub(super) use host_names::on_loopback;
@@ -180,10 +181,10 @@ fn all(survey: &Survey) -> Vec<Finding> {
     found.extend(cookies::findings(nodes));
     found.extend(gossip_settings::findings(survey));
     found.extend(nodes.iter().filter_map(gossip_address::no_broadcast));
-    found.extend(kernel_settings::findings(nodes));
+    found.extend(kernel_settings::findings(survey));
     found.extend(connections::findings(survey));
     found.extend(mnesia::findings(nodes, &survey.services));
-    found.extend(stores::findings(nodes, &survey.services));
+    found.extend(stores::of_survey(survey));
     found.extend(swarm::findings(nodes, &survey.services));
     found.extend(cluster_monitor::finding(nodes, &survey.services));
     found.extend(libraries::findings(survey));

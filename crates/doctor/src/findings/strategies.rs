@@ -16,7 +16,7 @@ use super::names::if_new_form;
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject, nodes};
-use crate::remedy::{connects, restarts};
+use crate::remedy::{connects, joins, restarts};
 use crate::severity::Severity;
 use crate::survey::{Belonging, Examined, ProbeOutcome, Stage, Survey, Wants, Wish, judge};
 
@@ -47,6 +47,9 @@ pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
     found.extend(never_retrying(survey, has_cause));
     if !survey.is_from_inside && !has_fault(found) {
         found.extend(survey.nodes.iter().filter_map(|node| alone(node, survey)));
+    }
+    if !has_fault(found) {
+        found.extend(without_store(survey));
     }
 }
 
@@ -497,6 +500,18 @@ fn alone(node: &Examined, survey: &Survey) -> Option<Finding> {
     let (own, name) = (quoted(node.node.as_str()), quoted(name.as_str()));
     let finding = finding.means("it cannot reach the nodes that it dials");
     Some(finding.advise(connects(format!("run `beamlink doctor {own} {name}`"))))
+}
+
+/// Finds ExESDB's gateways if no member has a store, as when all nodes with one are down.
+fn without_store(survey: &Survey) -> Option<Finding> {
+    let gateways = survey.gateways_without_store();
+    let command = format!("beamlink doctor {}", quoted(gateways.first()?.as_str()));
+    let seen = "ExESDB's gateway runs there, but no node with a store is connected";
+    let finding = Finding::new(Code::NodeAlone, subject(gateways), seen)
+        .means("the nodes with the store are down or cut off, so each request fails");
+    let steps = joins("start the nodes with the store if they are down")
+        + connects(". If one runs, add its name to ").command(command);
+    Some(finding.advise(steps))
 }
 
 #[cfg(test)]

@@ -138,7 +138,13 @@ pub(super) fn mixed(all: &[Examined]) -> Vec<Finding> {
         let seen = format!("it speaks {}, unlike other nodes", kind.seen());
         Finding::new(kind.code(), Subject::Node(node.clone()), seen)
     };
-    if !like_us.is_empty() && differing.len() <= like_us.len() {
+    // Count the guests only if there are no other nodes.
+    let members = names(all, |node| !node.is_guest());
+    let count = |nodes: &[&NodeName]| {
+        let counts = |node: &&&NodeName| members.is_empty() || members.contains(node);
+        nodes.iter().filter(counts).count()
+    };
+    if count(&like_us) > 0 && count(&differing) <= count(&like_us) {
         let found = differing.into_iter().map(|node| of_node(kind, node));
         return found.collect();
     }

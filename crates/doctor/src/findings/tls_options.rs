@@ -27,6 +27,7 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
         )
     });
     found.extend(differing(
+        survey,
         values.collect(),
         |_| Code::TlsOptionsDiffer,
         "`verify`",

@@ -279,5 +279,6 @@ fn copy(survey: &Survey) -> Survey {
         on_silent_hosts: survey.on_silent_hosts.clone(),
         not_listening: Vec::new(),
         traffic: survey.traffic.clone(),
+        losses: survey.losses.clone(),
     }
 }

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::{Part, Remedy, Steps, passive};
+use super::{Effect, Part, Remedy, Role, Step, Steps, passive};
 
 /// The text between two sentences of a remedy.
 const FULL_STOP: &str = ". ";
@@ -21,6 +21,9 @@ pub struct Outline {
     commands: Vec<Named>,
     /// The procedure for restarts, if the advice needs one.
     restart: Vec<Item>,
+    /// What to do instead of all that if a member is gone for good. If there is such advice, the
+    /// `commands` belong to it.
+    removal: Vec<Item>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -31,12 +34,23 @@ struct Named {
 
 impl Remedy {
     pub(crate) fn outline(&self) -> Outline {
-        let mut own = self.steps.clone();
+        let is_removal = |step: &Step| step.role == Some(Role::Removal);
+        let (removal, own) = self.steps.0.iter().cloned().partition(is_removal);
+        let (removal, mut own) = (Steps(removal), Steps(own));
+        let warning = self.restart.warning.clone();
+        // Begin the advice for a member that is down with the warning, because a start loses events
+        // unless the writes have stopped. The procedure has a start of its own, so drop the other.
+        if !removal.is_empty() && warning.has(Role::JoinReference) {
+            let start = own.0.iter().position(|step| step.effect == Effect::Joins);
+            own.0.truncate(start.unwrap_or(own.0.len()));
+        }
+        let sentences = match removal.is_empty() {
+            true => [own, warning],
+            false => [warning, own],
+        };
+        let mut own = Steps::sentences(sentences.into_iter().filter(|steps| !steps.is_empty()));
         if !self.condition.is_empty() {
             own = self.condition.clone() + passive(". If not: ") + own;
-        }
-        if !self.restart.warning.is_empty() {
-            own = own.text(FULL_STOP) + self.restart.warning.clone();
         }
         let commands = self.commands.iter().map(|(purpose, line)| Named {
             name: purpose.name(),
@@ -47,6 +61,7 @@ impl Remedy {
             own: own.items(),
             commands: commands.collect(),
             restart: self.restart.procedure.iter().map(Steps::as_item).collect(),
+            removal: removal.items(),
         }
     }
 }
@@ -115,7 +130,7 @@ mod tests {
 
     #[test]
     fn the_items_have_the_whole_text_of_each_remedy() {
-        for code in Code::ALL {
+        for code in Code::ALL.iter().filter(|code| **code != Code::MemberDown) {
             let remedy = Remedy {
                 condition: passive("look"),
                 restart: Restart {
@@ -137,6 +152,23 @@ mod tests {
         let own = serde_json::to_value(remedy.outline().own).unwrap();
         let wait = "beamlink validate NODE --replicas N --wait 120 --env-file=env";
         assert_eq!(own[0][1], serde_json::json!({"command": wait}));
-        assert!(own[1][0]["text"].as_str().unwrap().starts_with("Only if"));
+    }
+
+    /// The page said "start the node" before "stop the writes", and then showed `remove`.
+    #[test]
+    fn a_member_that_is_down_gets_the_warning_first_and_its_removal_apart() {
+        let outline = |warning| {
+            let mut remedy = Remedy::of(Code::MemberDown.steps());
+            remedy.restart.warning = warning;
+            remedy.outline()
+        };
+        let with_procedure = outline(passive("these steps").role(Role::JoinReference));
+        assert_eq!(text(&with_procedure.own), ["these steps"]);
+        let removal = text(&with_procedure.removal);
+        assert!(matches!(&removal[..], [only] if only.starts_with("Only if it is gone")));
+        let own = text(&outline(passive("Take care")).own);
+        assert!(
+            matches!(&own[..], [first, next] if first == "Take care" && next.starts_with("start"))
+        );
     }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::difference::Difference;
 use super::facts::Facts;
 use super::gossip::{Authenticated, Strategy};
+use super::losses::Loss;
 use super::matrix::Matrix;
 use super::node::Examined;
 use super::probe::Probe;
@@ -83,6 +84,8 @@ pub struct Survey {
     pub(crate) not_listening: Vec<ListenError>,
     /// What the gossip sockets of the nodes sent and received while we listened.
     pub(crate) traffic: Vec<NodeTraffic>,
+    /// What each guest knows of the stores that have lost events.
+    pub(crate) losses: BTreeMap<NodeName, Vec<Loss>>,
 }
 
 impl Survey {
@@ -117,8 +120,37 @@ impl Survey {
     /// Returns whether a BEAM that is not a guest has answered.
     #[doc(hidden)]
     pub fn has_answering_member(&self) -> bool {
-        let mut facts = self.answering_members().flat_map(|node| &node.facts);
-        facts.any(Facts::is_beam)
+        self.nodes.iter().any(Examined::is_answering_beam)
+    }
+
+    /// Returns the nodes that run ExESDB's gateway, if all members have answered and none of them
+    /// has a store. Otherwise it returns no node.
+    #[doc(hidden)]
+    pub fn gateways_without_store(&self) -> Vec<NodeName> {
+        let has_no_store = |node: &&Examined| {
+            !node.facts.iter().any(Facts::runs_a_store) && !node.has_exesdb(&self.services)
+        };
+        let storeless = Vec::from_iter(self.answering_members().filter(has_no_store));
+        let peers = self.nodes.iter().filter(|node| node.is_silent());
+        let mut members = self
+            .members()
+            .into_iter()
+            .chain(peers.map(|peer| &peer.node));
+        if !members.all(|member| storeless.iter().any(|node| node.node == *member)) {
+            return Vec::new();
+        }
+        let is_gateway = |node: &&Examined| node.facts.iter().any(Facts::runs_exesdb);
+        let gateways = storeless.into_iter().filter(is_gateway);
+        gateways.map(|node| node.node.clone()).collect()
+    }
+
+    /// Adds what the running node that has taken the survey knows of lost events.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_own_losses(mut self, losses: Vec<Loss>) -> Survey {
+        let own = self.own_node().cloned();
+        self.losses.extend(own.map(|own| (own, losses)));
+        self
     }
 
     /// Returns the members that have answered, and those that they list or have in their stores.
@@ -212,11 +244,10 @@ impl Survey {
             .collect()
     }
 
-    /// Returns whether any node accepts our cookie.
+    /// Returns whether any node other than a guest accepts our cookie. A guest often has the same
+    /// settings as we have, so it does not show that they are right.
     pub(crate) fn has_peer(&self) -> bool {
-        let mut nodes = self.nodes.iter();
-        // Require an address or a `--via` connection, to skip the running node that takes the
-        // survey. That node is in `nodes` too, but without an address.
+        let mut nodes = self.nodes.iter().filter(|node| !node.is_guest());
         nodes.any(|node| {
             node.is_connected() && (node.reach.address.is_some() || node.is_behind_via())
         })

@@ -44,7 +44,7 @@ mod visit;
 mod visits;
 mod wishes;
 
-use exesdb::{first_events, gateway, logs, stores, swarm, workers};
+use exesdb::{first_events, gateway, logs, losses, stores, swarm, workers};
 
 pub use cluster::{Refused, Survey};
 pub use connected::{ConnectedPeers, PeerAnswers};
@@ -55,6 +55,7 @@ pub use environment::Environment;
 pub use facts::{Facts, Interface, Limits};
 pub(crate) use gossip::Authenticated;
 pub use gossip::{Origin, Strategy, gossip_secrets_of};
+pub use losses::Loss;
 pub use matrix::Matrix;
 pub use mnesia::Mnesia;
 pub use node::{Examined, Other};

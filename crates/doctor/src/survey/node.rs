@@ -43,12 +43,18 @@ impl Examined {
     }
 
     /// Returns whether it is a guest or a visitor, by its name or by its own answer.
-    pub(crate) fn is_guest(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_guest(&self) -> bool {
         let machine = self
             .facts
             .as_ref()
             .and_then(|facts| facts.machine.as_deref());
         !self.node.is_of_member() || machine == Some("beamlink")
+    }
+
+    /// Returns whether it is a BEAM that has answered, and is not a guest or a visitor.
+    pub(crate) fn is_answering_beam(&self) -> bool {
+        !self.is_guest() && self.facts.as_ref().is_some_and(Facts::is_beam)
     }
 
     /// Returns whether it has not answered, and is not a guest or a visitor.

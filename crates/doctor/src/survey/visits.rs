@@ -16,6 +16,7 @@ use super::delivery;
 use super::disagreement::confirm_disagreement;
 use super::libraries;
 use super::logs;
+use super::losses::Loss;
 use super::names::names_at;
 use super::node::Examined;
 use super::peer::{Known, Peer};
@@ -69,6 +70,8 @@ pub(crate) struct Scope {
     pub(crate) follows: bool,
     /// Whether to ask for stores.
     pub(crate) stores: bool,
+    /// Whether to ask the guests for the stores that have lost events.
+    pub(crate) losses: bool,
     /// Whether to ask each node about the others: which nodes its discovery strategies dial, which
     /// cookie it uses for each, and whether it can reach them.
     pub(crate) pairs: bool,
@@ -145,7 +148,8 @@ impl Visits {
             }
         }
         visits.take_changes().await;
-        let (probes, by_others) = tokio::join!(visits.probe(), visits.ask_by_others());
+        let (probes, by_others, losses) =
+            tokio::join!(visits.probe(), visits.ask_by_others(), visits.ask_guests());
         for (node, tls) in by_others {
             if let Some(visit) = visits.done.get_mut(&node) {
                 visit.services.tls = Ok(tls);
@@ -157,6 +161,7 @@ impl Visits {
         };
         let mut survey = Survey {
             probes,
+            losses,
             has_wishes: visits.scope.pairs,
             ..Survey::default()
         };
@@ -244,6 +249,18 @@ impl Visits {
             is_asked.then_some(async move { *found = libraries::ask(peer, guests).await })
         });
         join_all(questions).await;
+    }
+
+    /// Asks each guest that has answered for the stores that have lost events. A BEAM is not asked,
+    /// because the question would add atoms there.
+    async fn ask_guests(&self) -> BTreeMap<NodeName, Vec<Loss>> {
+        let questions = self.done.iter().filter_map(|(node, visit)| {
+            let is_guest = visit.examined.is_guest() && !visit.examined.facts.as_ref()?.is_beam();
+            let guest = Peer::visited(visit.visitor.as_ref()?);
+            (is_guest && self.scope.losses)
+                .then_some(async move { (node.clone(), Loss::ask(guest).await) })
+        });
+        join_all(questions).await.into_iter().collect()
     }
 
     /// Closes the visits of the nodes that have answered. The others may be frozen.

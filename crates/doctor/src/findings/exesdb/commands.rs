@@ -74,9 +74,16 @@ pub(super) fn release_workers(store: &str, node: &NodeName) -> String {
     rpc(node, &render(template, &[("store", &atom(store))]))
 }
 
-/// Returns a command that imports a backup into `store`. The user fills in its directory.
-pub(super) fn restore(store: &str, node: &NodeName) -> String {
-    events("import", "DIR --keep-both", store, node)
+/// Returns a command that restores `store` from the backup at `path`. Without a `node`, the command
+/// searches for one. Unless `is_alone` is set, it waits for a second member.
+pub(super) fn restore(path: &str, store: &str, node: Option<&NodeName>, is_alone: bool) -> String {
+    let (path, store) = (quoted(path), quoted(store));
+    let node = node.map(|node| format!(" --node {}", quoted(node.as_str())));
+    let (node, alone) = (
+        node.unwrap_or_default(),
+        if is_alone { " --alone" } else { "" },
+    );
+    format!("beamlink events restore {path} --store {store}{node}{alone}")
 }
 
 /// Returns a command that starts the stopped `store` on `node` again, with its existing replica.

@@ -1,6 +1,6 @@
-//! The stores that have lost the events which a running node has seen in them.
+//! The stores that have lost the events which a running node has seen in them, or has saved.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::commands;
 use crate::NodeName;
@@ -8,7 +8,10 @@ use crate::cluster::exesdb::store::Judgement;
 use crate::code::{Code, restore};
 use crate::finding::Finding;
 use crate::findings::majority::subject;
-use crate::survey::Services;
+use crate::survey::{Loss, Services};
+
+/// A guest, and a loss that it knows of.
+pub(super) type Report<'a> = (&'a NodeName, &'a Loss);
 
 fn is_found(store: &str, services: &BTreeMap<NodeName, Services>) -> bool {
     let mut nodes = services.values();
@@ -22,26 +25,80 @@ pub(super) fn is_unknown(own: &Services, services: &BTreeMap<NodeName, Services>
     stores.any(|(store, has_one)| has_one.is_err() && !is_found(store, services))
 }
 
-/// Returns a finding if no node that has answered has one of the remembered events of `store`.
-pub(super) fn finding(
-    store: &str,
-    judgement: &Judgement,
-    services: &BTreeMap<NodeName, Services>,
-) -> Option<Finding> {
-    let lacking = services.iter();
-    let lacking = lacking.filter(|(_, own)| own.first_events.get(store) == Some(&Ok(false)));
-    let lacking = Vec::from_iter(lacking.map(|(node, _)| node.clone()));
+/// Returns the nodes that have said that they lack the remembered events of `store`.
+fn lacking<'a>(store: &str, services: &'a BTreeMap<NodeName, Services>) -> Vec<&'a NodeName> {
+    let lacks = |own: &Services| own.first_events.get(store) == Some(&Ok(false));
+    let nodes = services.iter().filter(|(_, own)| lacks(own));
+    nodes.map(|(node, _)| node).collect()
+}
+
+/// Returns whether no node that has answered has one of the remembered events of `store`.
+fn is_erased(store: &str, judgement: &Judgement, services: &BTreeMap<NodeName, Services>) -> bool {
     // Believe only a leader that is not starting. After a crash, a replica looks empty until a
     // leader has told it to apply its log.
     let is_settled = |node: &NodeName| {
         let own = services.get(node).and_then(|own| own.replicas.get(store));
         own.is_none_or(|own| own.is_starting != Some(true))
     };
+    let lacking = lacking(store, services);
     let mut leaders = judgement.sides.iter().flat_map(|side| &side.leader);
-    let leader = leaders.find(|leader| lacking.contains(leader) && is_settled(leader))?;
-    let seen =
-        format!("{store}: no member that answers has the events that were seen there before");
-    let steps = restore(commands::restore(store, leader));
-    let finding = Finding::new(Code::StoreErased, subject(lacking), seen);
-    (!is_found(store, services)).then(|| finding.advise(steps))
+    leaders.any(|leader| lacking.contains(&leader) && is_settled(leader))
+        && !is_found(store, services)
+}
+
+/// Returns those of the judged `stores` that have lost the events which a running node remembers.
+pub fn erased_stores<'a>(
+    stores: &BTreeMap<&'a str, Judgement>,
+    services: &BTreeMap<NodeName, Services>,
+) -> BTreeSet<&'a str> {
+    let stores = stores.iter();
+    let erased = stores.filter(|(store, judgement)| is_erased(store, judgement, services));
+    erased.map(|(store, _)| *store).collect()
+}
+
+/// Returns a finding for each store that has lost its remembered events, or is in `reports`.
+pub(super) fn findings(
+    stores: &BTreeMap<&str, Judgement>,
+    services: &BTreeMap<NodeName, Services>,
+    reports: &[Report<'_>],
+) -> Vec<Finding> {
+    let mut erased = erased_stores(stores, services);
+    erased.extend(reports.iter().map(|(_, loss)| loss.store.as_str()));
+    let finding = |store: &str| {
+        // Take the report of the guest whose backup can restore most.
+        let reports = reports.iter().filter(|(_, loss)| loss.store == store);
+        let best = reports.max_by_key(|(_, loss)| (loss.missing_events, loss.directory.is_some()));
+        finding(store, stores.get(store), best.copied())
+    };
+    erased.into_iter().map(finding).collect()
+}
+
+fn finding(store: &str, judgement: Option<&Judgement>, report: Option<Report<'_>>) -> Finding {
+    let sides = || judgement.into_iter().flat_map(|judgement| &judgement.sides);
+    let mut nodes = Vec::from_iter(sides().flat_map(|side| side.nodes.clone()));
+    let leader = sides().find_map(|side| side.leader.as_ref());
+    let is_alone = report.is_some_and(|(_, loss)| loss.had_one_member);
+    let command = |path| commands::restore(path, store, leader.or(nodes.first()), is_alone);
+    let backup = report.and_then(|(guest, loss)| Some((guest.host(), loss.directory.as_deref()?)));
+    let steps = match backup {
+        Some((host, directory)) => restore(command(directory), Some(host)),
+        None => restore(command("DIR"), None),
+    };
+    let seen = match report {
+        Some((
+            guest,
+            Loss {
+                missing_events: count @ 1..,
+                ..
+            },
+        )) => {
+            format!("{store} lacks events that the backup of {guest} has saved, {count} in all")
+        }
+        _ => format!("{store}: no member that answers has the events that were seen there before"),
+    };
+    if nodes.is_empty() {
+        nodes.extend(report.map(|(guest, _)| guest.clone()));
+    }
+    nodes.sort();
+    Finding::new(Code::StoreErased, subject(nodes), seen).advise(steps)
 }

@@ -2,7 +2,7 @@
 
 pub(super) mod cluster_monitor;
 mod commands;
-mod erased;
+pub(super) mod erased;
 pub(super) mod foreign;
 mod joins;
 mod members;

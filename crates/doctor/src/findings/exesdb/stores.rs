@@ -15,7 +15,7 @@ use crate::finding::{Finding, Subject};
 use crate::findings::majority::{answered, subject};
 use crate::is_of_guest;
 use crate::remedy::{Purpose, Role, Steps, connects, passive};
-use crate::survey::{Examined, Facts, Matrix, Services, Store};
+use crate::survey::{Examined, Facts, Matrix, Services, Store, Survey};
 
 /// What the doctor has seen of a node that is still joining its store.
 const JOINING: &str = "the store does not run there yet, has no other member there, or is still \
@@ -154,8 +154,25 @@ pub(super) fn nonempty_replicas<'a>(
     })
 }
 
-/// Returns the findings about stores.
+/// Returns the findings about stores, without what guests know.
 pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>) -> Vec<Finding> {
+    with_losses(all, services, &[])
+}
+
+/// Returns the findings about stores, with the losses that the guests of this cluster know of.
+pub(crate) fn of_survey(survey: &Survey) -> Vec<Finding> {
+    let losses = survey.nodes.iter().flat_map(|guest| {
+        let losses = survey.losses.get(&guest.node).into_iter().flatten();
+        losses.map(|loss| (&guest.node, loss))
+    });
+    with_losses(&survey.nodes, &survey.services, &Vec::from_iter(losses))
+}
+
+fn with_losses(
+    all: &[Examined],
+    services: &BTreeMap<NodeName, Services>,
+    losses: &[erased::Report<'_>],
+) -> Vec<Finding> {
     if let Some(unsupported) = version::finding(services) {
         // Look for guests whose names sort first only if the version is unsupported. ExESDB 0.11
         // never asks its coordinator, so the order of names matters only to other versions.
@@ -175,8 +192,7 @@ pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
         ))
     }));
     found.extend(of_stores(&judgements, all, services));
-    let stores = judgements.iter();
-    found.extend(stores.filter_map(|(id, judgement)| erased::finding(id, judgement, services)));
+    found.extend(erased::findings(&judgements, services, losses));
     let mut add = |code, seen: &str, applies: &dyn Fn(&Examined, &Facts) -> bool| {
         let applies = |node: &&Examined| node.facts.iter().any(|facts| applies(node, facts));
         let nodes = Vec::from_iter(all.iter().filter(applies).map(|node| node.node.clone()));

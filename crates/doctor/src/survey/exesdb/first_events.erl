@@ -9,21 +9,23 @@ First = fun(Stream) ->
         {error, {khepri, node_not_found, _}} -> none
     end
 end,
-%% Returns the Nth name under which `import --keep-both` may have stored a stream.
+%% Returns the Nth name under which a restore or an import may have stored a stream's first event.
 Copy = fun
     (Stream, 0) -> Stream;
     (Stream, N) when is_atom(Stream) -> <<(atom_to_binary(Stream))/binary, ".conflict-",
                                           (integer_to_binary(N))/binary>>;
     (Stream, N) -> <<Stream/binary, ".conflict-", (integer_to_binary(N))/binary>>
 end,
-IsStored = fun IsStored({Stream, Id, Time} = Event, N) ->
+%% The numbers of conflict streams can have gaps, so give up only after eight free names in a row.
+%% Listing the streams instead would keep a large store busy at each poll.
+IsStored = fun IsStored({Stream, Id, Time} = Event, N, Free) ->
     case First(Copy(Stream, N)) of
         {Id, Time} -> true;
-        none when N > 0 -> false;
-        _ -> IsStored(Event, N + 1)
+        none -> Free < 7 andalso IsStored(Event, N + 1, Free + 1);
+        _ -> IsStored(Event, N + 1, 0)
     end
 end,
-HasOne = lists:any(fun(Event) -> IsStored(Event, 0) end, Known),
+HasOne = lists:any(fun(Event) -> IsStored(Event, 0, 0) end, Known),
 %% A replica that has lost the known events offers no new ones, because they would hide the loss.
 Streams = case Wanted > 0 andalso (HasOne orelse Known =:= []) of
     true ->

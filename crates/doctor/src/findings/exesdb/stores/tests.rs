@@ -1,7 +1,7 @@
 use super::*;
 use crate::cluster::exesdb::LocalReplica;
 use crate::cluster::exesdb::store::STARTING;
-use crate::survey::{Gateway, Obstacle, Reach, Stage, Stores, Survey, Swarm, Unknown};
+use crate::survey::{Gateway, Loss, Obstacle, Reach, Stage, Stores, Survey, Swarm, Unknown};
 use crate::term::{Atom, Term};
 
 fn name(letter: char) -> NodeName {
@@ -617,6 +617,36 @@ fn a_worker_hangs_only_if_the_store_has_a_leader() {
         survey.services.get_mut(&name('b')).unwrap().workers = workers;
         assert_eq!(found(&survey), [expected], "{views}");
     }
+}
+
+#[test]
+fn a_loss_that_a_guest_reports_gives_the_restore_of_its_backup() {
+    let remedy = |views, guest: &str, had_one_member| {
+        let mut survey = cluster(views);
+        let loss = Loss {
+            store: "s".to_owned(),
+            directory: Some("/my backup".to_owned()),
+            missing_events: 2,
+            had_one_member,
+        };
+        survey.losses.insert(guest.parse().unwrap(), vec![loss]);
+        survey.nodes.push(Examined {
+            node: "zz_maint_ours@there".parse().unwrap(),
+            facts: Some(Facts::default()),
+            stores: None,
+            ..survey.nodes[0].clone()
+        });
+        let mut found = of_survey(&survey).into_iter();
+        let erased = found.find(|finding| finding.code == Code::StoreErased);
+        erased.map(|finding| finding.remedy)
+    };
+    let run = "On there, as the owner of the backup, run `beamlink events restore '/my backup' \
+        --store s --node";
+    let of_two = remedy("a:ab:b b:ab:b", "zz_maint_ours@there", false).unwrap();
+    assert!(of_two.contains(&format!("{run} b@h`")), "{of_two}");
+    let of_one = remedy("a:a:a", "zz_maint_ours@there", true).unwrap();
+    assert!(of_one.contains(&format!("{run} a@h --alone`")), "{of_one}");
+    assert_eq!(remedy("a:a:a", "zz_maint_stranger@there", true), None);
 }
 
 #[test]
