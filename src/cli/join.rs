@@ -26,7 +26,7 @@ use super::settings::{Flags, Settings};
 use super::signals::{Hangup, Signals};
 use super::visit::{Failure, tell};
 use super::{console, foreign, service, threads};
-use crate::http::{HttpServer, Limits, View};
+use crate::http::{HttpServer, Limits, View, export_losses};
 
 /// Why a node stops.
 enum Stop {
@@ -106,10 +106,11 @@ async fn join(settings: Settings, flags: &Flags, exports: &mut Exports) -> Exit 
         exports.watch(&view);
         // Start the HTTP server inside the loop, because it reports on one particular node. After a
         // rename, the new node gets a new server on the same listener.
-        let _http = match serve_http(listener.as_ref(), view) {
+        let http = match serve_http(listener.as_ref(), view) {
             Ok(server) => server,
             Err(error) => return not_started(&error, Exit::NotStarted),
         };
+        export_losses(&node, backup.clone(), http.as_ref());
         let node = node.join();
         let stop = tokio::select! {
             stop = stay_joined(&node, &settings, &mut reload, &mut signals, deadline) => stop,

@@ -1,8 +1,10 @@
 //! Shows the continuous backup in the metrics, in the warnings of `/readyz`, and on the page.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use beamlink::eventstore::BackupStatus;
+use beamlink::doctor::Loss;
+use beamlink::eventstore::{BackupDirectory, BackupStatus};
 use serde::{Deserialize, Serialize};
 
 use super::exposition::{Exposition, Kind};
@@ -38,11 +40,6 @@ impl From<BackupStatus> for Backup {
 }
 
 impl Backup {
-    /// Returns the name of the store, if that lacks saved events.
-    pub(super) fn lacking_store(&self) -> Option<&str> {
-        (self.missing_events > Some(0)).then_some(&self.store)
-    }
-
     /// Returns the warnings, each of which continues "This node is".
     pub(super) fn warnings(&self) -> impl Iterator<Item = String> + use<> {
         let store = match self.store.as_str() {
@@ -68,6 +65,26 @@ impl Backup {
         let overwritten = kept(self.overwritten_events, "has overwritten", &self.advice[1]);
         missing.into_iter().chain(old).chain(overwritten)
     }
+}
+
+/// Returns a loss for each store that lacks events of `backup`, or is among the `erased` ones.
+pub(super) fn losses(backup: Option<&BackupDirectory>, erased: &BTreeSet<&str>) -> Vec<Loss> {
+    let statuses = Vec::from_iter(backup.into_iter().flat_map(BackupDirectory::status));
+    let lacking = statuses
+        .iter()
+        .filter(|status| status.missing_events > Some(0));
+    let lacking = BTreeSet::from_iter(lacking.map(|status| status.store.as_str()));
+    let loss = |store: &&str| {
+        let status = statuses.iter().find(|status| status.store == *store);
+        let directory = status.and(backup).map(BackupDirectory::path);
+        Loss {
+            store: (*store).to_owned(),
+            directory: directory.map(|path| path.to_string_lossy().into_owned()),
+            missing_events: status.and_then(|status| status.missing_events).unwrap_or(0),
+            had_one_member: false,
+        }
+    };
+    lacking.union(erased).map(loss).collect()
 }
 
 /// Adds the metrics of `backups`, if there are any.

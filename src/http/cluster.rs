@@ -12,7 +12,6 @@ use beamlink::runtime::PeerUsage;
 use beamlink_node::cluster::exesdb::store::StoreFault;
 
 use super::View;
-use super::backup::Backup;
 use super::cluster_view::{Calls, ClusterView, Edge, Gossip, Limit, Node, State, Store};
 use super::health::Health;
 use super::past::{Past, Remaining};
@@ -41,7 +40,7 @@ pub(super) async fn look(view: &View, poll: &Poll, past: &Past) -> Option<Cluste
     let observer = &view.observer;
     let mut overview = observer.overview().await?;
     past.remove_gone(&mut overview, &answers.peers);
-    let survey = Survey::from_inside(observer, &answers.peers, &overview);
+    let survey = past.survey(&answers.peers, &overview);
     let sources = Sources {
         observer,
         overview: &overview,
@@ -68,11 +67,15 @@ impl Sources<'_> {
         let datagrams = observer.datagrams();
         let received = VerdictKind::ALL.map(|kind| (kind.as_str().to_owned(), datagrams.of(kind)));
         let [sent, not_sent] = observer.heartbeats();
-        let mut findings = findings(self.survey);
-        for finding in &mut findings {
+        let findings = findings(self.survey);
+        let mut shown = match remaining {
+            Some(remaining) => with_those_of_left(&remaining.findings, &findings),
+            None => findings.clone(),
+        };
+        for finding in &mut shown {
             finding.add_flags(&view.command_flags);
         }
-        let stores = self.stores();
+        let mut stores = self.stores();
         let leaders = stores.iter().map(|store| {
             let leaders = store.leaders.iter().cloned().collect();
             (store.name.clone(), leaders)
@@ -96,13 +99,13 @@ impl Sources<'_> {
             left: remaining.map_or(&[], |remaining| &remaining.left),
             unexamined: &unexamined,
             leaders: leaders.collect(),
-            lacking: health.backups.iter().find_map(Backup::lacking_store),
             waiting: observer.why_waiting(),
             advice: observer.advice(),
             flags: &view.command_flags,
         };
         let verdict = evidence.verdict();
         let absent = self.absent_members();
+        add_last_known(&mut stores, past);
         ClusterView {
             node: observer.name().to_string(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -129,7 +132,7 @@ impl Sources<'_> {
                 served: counters.served.returned() + counters.served.failed(),
                 served_failed: counters.served.failed(),
             },
-            findings: findings.iter().filter_map(with_steps).collect(),
+            findings: shown.iter().filter_map(with_steps).collect(),
             history,
         }
     }
@@ -349,6 +352,35 @@ impl Sources<'_> {
         });
         stores.collect()
     }
+}
+
+/// Returns the findings that count, and then as hints those of `all` that only the nodes which have
+/// left cause. The verdict ignores these, so they must not look like faults.
+fn with_those_of_left(counting: &[Finding], all: &[Finding]) -> Vec<Finding> {
+    let is_new = |finding: &&Finding| {
+        let mut known = counting.iter();
+        !known.any(|known| (known.code, &known.subject) == (finding.code, &finding.subject))
+    };
+    let hints = all.iter().filter(is_new).cloned().map(Finding::hint);
+    counting.iter().cloned().chain(hints).collect()
+}
+
+/// Adds the stores whose members no node can name any more, with their last known members.
+fn add_last_known(stores: &mut Vec<Store>, past: &Past) {
+    for (name, members) in past.stores() {
+        stores.retain(|store| store.name != name || !store.members.is_empty());
+        if stores.iter().all(|store| store.name != name) {
+            let members = Vec::from_iter(members.iter().map(NodeName::to_string));
+            stores.push(Store {
+                name,
+                absent: members.clone(),
+                members,
+                leaders: Vec::new(),
+                streams: None,
+            });
+        }
+    }
+    stores.sort_by(|one, other| one.name.cmp(&other.name));
 }
 
 /// Returns the nodes of each part that is separated from the largest one.

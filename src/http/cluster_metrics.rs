@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use axum::extract::State;
 use axum::response::Response;
-use beamlink::doctor::{Code, Finding, Severity, Survey, findings};
+use beamlink::doctor::{Code, Finding, Severity, findings};
 
 use super::exposition::{Exposition, Kind};
 use super::live::Feed;
@@ -65,13 +65,16 @@ impl Scrapes {
         let answers = poll.answers_once().await;
         let mut overview = observer.overview().await?;
         past.remove_gone(&mut overview, &answers.peers);
-        let survey = Survey::from_inside(observer, &answers.peers, &overview);
+        let survey = past.survey(&answers.peers, &overview);
         // Leave the nodes that have left out of the durations, so that scaling down fires no alert.
         // Filtering the findings would not do that, because such nodes also cause findings about
         // the others: two hosts that are gone look like a partition.
         past.remove_left(&mut overview, &answers.peers);
-        let remaining = findings(&Survey::from_inside(observer, &answers.peers, &overview));
-        let has_answer = survey.has_answering_member();
+        let remaining = findings(&past.survey(&answers.peers, &overview));
+        // A gateway or an application that still answers says nothing about a store.
+        let has_answer = survey.has_answering_member()
+            && !past.has_silent_store(&survey)
+            && survey.gateways_without_store().is_empty();
         let findings = findings(&survey);
         let mut faults = self.faults.lock().unpoisoned();
         Some(Examination {
@@ -128,7 +131,8 @@ fn timed_as(fault: &Finding) -> Code {
 impl Examination {
     fn exposition(&self) -> Exposition {
         let mut page = Exposition::default();
-        let help = "Whether a member has answered. If none has, the cluster's state is unknown.";
+        let help =
+            "Whether a member has answered, and one of each store. If not, the state is unknown.";
         let name = "beamlink_cluster_examined";
         page.single(name, Kind::Gauge, help, &[], self.has_answer);
         let mut counts = BTreeMap::<_, u64>::new();

@@ -36,7 +36,7 @@ pub(super) struct Feed {
 impl Feed {
     /// Starts the task. It must be called inside a tokio runtime, with which the task ends.
     pub(super) fn start(view: View) -> Feed {
-        let past = Past::start(view.observer.clone());
+        let past = Past::start(&view);
         let feed = Feed {
             poll: Poll::start(view.observer.clone(), past.clone()),
             past,

@@ -135,24 +135,56 @@ impl Members {
 /// The last known members of each store. They stay known after all of them have died, when no node
 /// can name them any more.
 #[derive(Debug, Default)]
-pub(super) struct StoreMembers(BTreeMap<String, BTreeSet<NodeName>>);
+pub(super) struct StoreMembers(BTreeMap<String, KnownStore>);
+
+#[derive(Debug, Default)]
+struct KnownStore {
+    members: BTreeSet<NodeName>,
+    /// Whether more than one node has been seen as a member, even if only one after the other.
+    was_shared: bool,
+    /// Whether it has been seen with all events of the backup.
+    was_complete: bool,
+}
 
 impl StoreMembers {
     /// Replaces the members of each store that occurs in `pairs`. Other stores keep theirs.
     pub(super) fn note(&mut self, pairs: Vec<(String, NodeName)>) {
-        for (store, _) in &pairs {
-            self.0.remove(store);
-        }
+        let mut stores = BTreeMap::<_, BTreeSet<_>>::new();
         for (store, member) in pairs {
+            stores.entry(store).or_default().insert(member);
+        }
+        for (store, members) in stores {
             if self.0.len() < MOST || self.0.contains_key(&store) {
-                self.0.entry(store).or_default().insert(member);
+                let known = self.0.entry(store).or_default();
+                known.was_shared |= known.members.union(&members).count() > 1;
+                known.members = members;
             }
         }
     }
 
+    /// Notes that `store` has all events of the backup now.
+    pub(super) fn note_complete(&mut self, store: &str) {
+        if let Some(known) = self.0.get_mut(store) {
+            known.was_complete = true;
+        }
+    }
+
+    /// Returns whether `store` is known to have had one member before it lost events. A single
+    /// member afterwards may only be the first that has returned. `has_remembered_events` says
+    /// that the loss shows by events that were seen in the store.
+    pub(super) fn had_one_member(&self, store: &str, has_remembered_events: bool) -> bool {
+        let known = self.0.get(store).filter(|known| !known.was_shared);
+        known.is_some_and(|known| known.was_complete || has_remembered_events)
+    }
+
+    /// Returns each store with its members.
+    pub(super) fn each(&self) -> impl Iterator<Item = (&String, &BTreeSet<NodeName>)> {
+        self.0.iter().map(|(store, known)| (store, &known.members))
+    }
+
     /// Returns the members of all stores.
     pub(super) fn all(&self) -> BTreeSet<&NodeName> {
-        self.0.values().flatten().collect()
+        self.each().flat_map(|(_, members)| members).collect()
     }
 }
 
@@ -253,6 +285,24 @@ mod tests {
         assert_eq!(note(&[("s", "a@h"), ("s", "b@h"), ("t", "c@h")]), "a b c");
         assert_eq!(note(&[]), "a b c");
         assert_eq!(note(&[("s", "d@h")]), "c d");
+    }
+
+    #[test]
+    fn a_store_had_one_member_only_if_it_was_seen_before_the_loss_and_never_with_another() {
+        let had_one = |history: &str, has_remembered_events| {
+            let mut stores = StoreMembers::default();
+            for word in history.split(' ') {
+                let pair = |letter| ("s".to_owned(), node(&format!("{letter}@h")));
+                match word {
+                    "complete" => stores.note_complete("s"),
+                    members => stores.note(members.chars().map(pair).collect()),
+                }
+            }
+            stores.had_one_member("s", has_remembered_events)
+        };
+        assert!(had_one("a a", true) && had_one("a complete a", false));
+        assert!(!had_one("a", false) && !had_one("complete a", false));
+        assert!(!had_one("abc complete a", true) && !had_one("a complete b", true));
     }
 
     #[test]

@@ -11,6 +11,7 @@ mod exposition;
 mod health;
 mod history;
 mod live;
+mod losses;
 mod members;
 mod metrics;
 mod own_host;
@@ -32,6 +33,7 @@ pub(crate) use cluster_view::{ClusterView, Edge, Node, State};
 #[cfg(feature = "otel")]
 pub(crate) use exposition::{Kind, Metric, Value};
 pub(crate) use history::{Entry, EntryKind};
+pub(crate) use losses::export_losses;
 #[cfg(feature = "otel")]
 pub(crate) use metrics::read as read_metrics;
 pub(crate) use server::HttpServer;

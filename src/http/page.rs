@@ -15,6 +15,7 @@ const SOURCES: &str = concat!(
     include_str!("page/history.js"),
     include_str!("page/fill.js"),
     include_str!("page/steps.js"),
+    include_str!("page/procedures.js"),
     include_str!("page/verdict.js"),
     include_str!("page/dismissals.js"),
     include_str!("page/findings.js"),

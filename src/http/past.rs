@@ -6,9 +6,13 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use beamlink::NodeName;
 use beamlink::cluster::{DownReason, Event, NodeState, NodeView, Overview, RefusalKind};
-use beamlink::doctor::{Finding, PeerAnswers, Severity, Subject, Survey, findings};
+use beamlink::doctor::{Finding, Loss, PeerAnswers, Severity, Subject, Survey};
+use beamlink::doctor::{erased_stores, findings, judgements};
+use beamlink::eventstore::BackupDirectory;
 use beamlink::node::Observer;
 
+use super::View;
+use super::backup::losses;
 use super::history::{Entry, Found, History};
 use super::members::{Members, StoreMembers};
 use crate::lock::Lock;
@@ -22,6 +26,7 @@ const SILENT: Duration = Duration::from_secs(20);
 #[derive(Debug, Clone)]
 pub(super) struct Past {
     observer: Observer,
+    backup: Option<BackupDirectory>,
     known: Arc<Mutex<Known>>,
     /// When the task started, on the monotonic clock and on the system clock. The pair converts an
     /// `Instant` to a time since 1970.
@@ -45,14 +50,15 @@ pub(super) struct Remaining {
 
 impl Past {
     /// Starts the task. It must be called inside a tokio runtime, with which the task ends.
-    pub(super) fn start(observer: Observer) -> Past {
+    pub(super) fn start(view: &View) -> Past {
         let known = Known {
             history: History::new(Instant::now()),
             members: Members::default(),
             stores: StoreMembers::default(),
         };
         let past = Past {
-            observer,
+            observer: view.observer.clone(),
+            backup: view.backup.clone(),
             known: Arc::new(Mutex::new(known)),
             begun: (Instant::now(), SystemTime::now()),
         };
@@ -110,6 +116,7 @@ impl Past {
 
     /// Notes what is wrong, as far as the node knows without its peers.
     async fn find(&self) {
+        self.note_backups();
         if self.lock().history.is_watched(Instant::now()) {
             return;
         }
@@ -130,6 +137,54 @@ impl Past {
         }
     }
 
+    /// Notes the stores that have all events of the backup.
+    fn note_backups(&self) {
+        let statuses = self.backup.iter().flat_map(BackupDirectory::status);
+        for complete in statuses.filter(|status| status.missing_events == Some(0)) {
+            self.lock().stores.note_complete(&complete.store);
+        }
+    }
+
+    /// Returns the stores that have lost events, by the backup or by the `answers` of the peers.
+    pub(super) fn losses(&self, answers: Option<&PeerAnswers>) -> Vec<Loss> {
+        self.note_backups();
+        let erased = answers.map_or_default(
+            |PeerAnswers {
+                 nodes, services, ..
+             }| { erased_stores(&judgements(nodes, services), services) },
+        );
+        let mut losses = losses(self.backup.as_ref(), &erased);
+        let stores = &self.lock().stores;
+        for loss in &mut losses {
+            let store = loss.store.as_str();
+            loss.had_one_member = stores.had_one_member(store, erased.contains(store));
+        }
+        losses
+    }
+
+    /// Returns the survey of the nodes in `overview`, with the losses that this node knows of.
+    pub(super) fn survey(&self, answers: &PeerAnswers, overview: &Overview) -> Survey {
+        let survey = Survey::from_inside(&self.observer, answers, overview);
+        survey.with_own_losses(self.losses(Some(answers)))
+    }
+
+    /// Returns whether a store is known of which no member has answered.
+    pub(super) fn has_silent_store(&self, survey: &Survey) -> bool {
+        let answering = || survey.nodes.iter().filter(|node| node.facts.is_some());
+        let known = self.lock();
+        let mut stores = known.stores.each();
+        stores.any(|(_, members)| !answering().any(|node| members.contains(&node.node)))
+    }
+
+    /// Returns each known store with its last known members.
+    pub(super) fn stores(&self) -> BTreeMap<String, BTreeSet<NodeName>> {
+        let known = self.lock();
+        let stores = known.stores.each();
+        stores
+            .map(|(store, members)| (store.clone(), members.clone()))
+            .collect()
+    }
+
     /// Removes visitors, and nodes that are gone for good. `answers` are the latest of the peers.
     pub(super) fn remove_gone(&self, overview: &mut Overview, answers: &PeerAnswers) {
         let gone: HashSet<NodeName> = self
@@ -142,10 +197,14 @@ impl Past {
     }
 
     /// Removes the nodes that have closed their connection or never had one, as after scaling down.
-    /// A node that fell silent stays, because it may be frozen or cut off.
+    /// A node that fell silent stays, because it may be frozen or cut off. So does a member of a
+    /// store, which no peer names any more once all members have died.
     pub(super) fn remove_left(&self, overview: &mut Overview, answers: &PeerAnswers) {
-        let members = &self.lock().members;
-        retain(overview, answers, |node| members.is_silent(node));
+        let known = self.lock();
+        let in_stores = known.stores.all();
+        retain(overview, answers, |node| {
+            in_stores.contains(node) || known.members.is_silent(node)
+        });
     }
 
     /// Returns the findings without the nodes that have left, or `None` if none has. A node has
@@ -170,7 +229,7 @@ impl Past {
         });
         let left = left.cloned().collect();
         drop(known);
-        let findings = findings(&Survey::from_inside(&self.observer, answers, &overview));
+        let findings = findings(&self.survey(answers, &overview));
         Some(Remaining { findings, left })
     }
 

@@ -31,6 +31,7 @@ use super::{Limits, View, cluster_metrics, health, metrics, page};
 #[derive(Debug)]
 pub(crate) struct HttpServer {
     address: SocketAddr,
+    feed: Feed,
     /// Dropping it ends the thread.
     ended: Option<oneshot::Sender<()>>,
     thread: Option<JoinHandle<()>>,
@@ -51,11 +52,16 @@ impl HttpServer {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build()?;
+        let feed = {
+            let _context = runtime.enter();
+            Feed::start(view)
+        };
+        let routes = routes(feed.clone());
         let (ended, end) = oneshot::channel();
         let serve = move || {
             runtime.block_on(async {
                 tokio::select! {
-                    error = accept_all(listener, view, limits) => {
+                    error = accept_all(listener, routes, limits) => {
                         tracing::error!("the HTTP server has stopped: {error}");
                     }
                     _ = end => {}
@@ -70,6 +76,7 @@ impl HttpServer {
             .spawn(serve)?;
         Ok(HttpServer {
             address,
+            feed,
             ended: Some(ended),
             thread: Some(thread),
         })
@@ -78,6 +85,10 @@ impl HttpServer {
     /// Returns the address on which it listens.
     pub(crate) fn address(&self) -> SocketAddr {
         self.address
+    }
+
+    pub(super) fn feed(&self) -> Feed {
+        self.feed.clone()
     }
 }
 
@@ -91,8 +102,8 @@ impl Drop for HttpServer {
     }
 }
 
-fn routes(view: View) -> Router {
-    let feed = Feed::start(view.clone());
+fn routes(feed: Feed) -> Router {
+    let view = feed.view.clone();
     let scrapes = Router::new()
         .route("/metrics/cluster", get(cluster_metrics::metrics))
         .with_state(cluster_metrics::Scrapes::new(feed.clone()));
@@ -112,14 +123,14 @@ fn routes(view: View) -> Router {
 }
 
 /// Accepts connections. Returns only if the socket cannot be used.
-async fn accept_all(listener: StdListener, view: View, limits: Limits) -> io::Error {
+async fn accept_all(listener: StdListener, routes: Router, limits: Limits) -> io::Error {
     let listener = match TcpListener::from_std(listener) {
         Ok(listener) => listener,
         Err(error) => return error,
     };
     let own_host = listener.local_addr().ok().and_then(OwnHost::of);
     let site = Site {
-        routes: routes(view),
+        routes,
         own_host: own_host.map(Arc::new),
     };
     let slots = Slots::new(limits.connections);

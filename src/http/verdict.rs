@@ -59,8 +59,6 @@ pub(super) struct Evidence<'a> {
     pub(super) unexamined: &'a [NodeName],
     /// Each store with its leader.
     pub(super) leaders: Vec<(&'a str, &'a str)>,
-    /// A store that lacks events of the backup.
-    pub(super) lacking: Option<&'a str>,
     /// Why this node waits before it joins.
     pub(super) waiting: Option<String>,
     /// What the log has advised because no member is connected.
@@ -72,10 +70,9 @@ pub(super) struct Evidence<'a> {
 impl Evidence<'_> {
     pub(super) fn verdict(self) -> Verdict {
         let has_answer = self.survey.has_answering_member();
-        let doubt = match (self.unexamined, self.lacking) {
-            ([], None) => None,
-            (_, Some(store)) => Some(format!("{store} lacks events that the backup has saved")),
-            (nodes, _) => Some(format!("The state of {} is not known", some_of(nodes))),
+        let doubt = match self.unexamined {
+            [] => None,
+            nodes => Some(format!("The state of {} is not known", some_of(nodes))),
         };
         let is_alone = self.survey.has_lone_member();
         let conclusion = match has_answer {
@@ -130,8 +127,6 @@ impl Evidence<'_> {
         } else if let Some(fault) = worst {
             let code = fault.code.name();
             (format!("follow the steps of the finding `{code}`"), None)
-        } else if self.lacking.is_some() {
-            ("see the warning about the backup".to_owned(), None)
         } else if let Some(node) = unconnected.filter(|_| self.waiting.is_none()) {
             let peer = quoted(node.as_str());
             let text = format!("this node is not connected to {node}; add `--peer {peer}`");

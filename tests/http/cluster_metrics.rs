@@ -169,6 +169,25 @@ fn a_stalled_majority_counts_as_a_lost_quorum() {
     }]);
 }
 
+/// No alert could fire, because the dead members counted as nodes that had been scaled down.
+#[test]
+fn a_store_whose_members_have_all_died_is_not_examined_although_another_node_answers() {
+    on_loopback(|host| {
+        let guest = Guest::start(&host, &[]);
+        let options = host.beam_options("store@localhost").net_ticktime(60);
+        let mut store = BeamNode::start(options.env("FIXTURE_KHEPRI", "on")).unwrap();
+        store.value("Fixture.Khepri.answer([node()], node())");
+        let _application = members(&host, &["app@localhost"], 60);
+        connect(&mut store, "app@localhost");
+        connect(&mut store, GUEST);
+        host.until(|| guest.get("/api/cluster").contains("leads reg_gh"), true);
+        guest.expect(&["beamlink_cluster_examined 1"], &[]);
+        store.kill9();
+        let fault = r#"beamlink_cluster_fault_seconds{code="node-unknown"}"#;
+        guest.expect(&["beamlink_cluster_examined 0", fault], &[]);
+    });
+}
+
 /// An erased store once left no trace in the metrics.
 #[test]
 #[ignore = "system"]
@@ -199,6 +218,14 @@ fn erased_store(ground: &mut OpenStore) {
         guest.value(CALLS) == before
     };
     assert!((0..5).any(|_| is_quiet()), "the node keeps asking");
+    let first = |stream: &str| format!(r#"[:streams, "{stream}", "000000"]"#);
+    for stream in streams {
+        let event = format!(":khepri.get(:reg_gh, {})", first(stream));
+        ground.ask(
+            node,
+            &format!(":persistent_term.put(:old_{stream}, {event})"),
+        );
+    }
     ground.ask(node, ":ok = :khepri.delete(:reg_gh, [:streams])");
     // The new history has the same streams and ids, and more events.
     for stream in streams {
@@ -210,8 +237,32 @@ fn erased_store(ground: &mut OpenStore) {
     let mut findings = cluster["findings"].as_array().unwrap().iter();
     let finding = findings.find(|finding| finding["code"] == "store-erased");
     let remedy = finding.unwrap()["remedy"].as_str().unwrap();
-    assert!(remedy.contains("events import DIR --keep-both"), "{remedy}");
-    events(ground, "import saved --keep-both");
+    assert!(
+        remedy.contains("events restore DIR --store reg_gh"),
+        "{remedy}"
+    );
+    assert!(!remedy.contains("--alone"), "{remedy}");
+    // The doctor learns it from the guest, which has no backup.
+    let doctor = format!("beamlink doctor {peer} {GUEST} --only exesdb");
+    let report = run(ground, &directory, &doctor, 1);
+    assert!(report.contains("FAULT store-erased"), "{report}");
+
+    // The numbers of conflict streams can have gaps.
+    let copies = streams.map(|stream| first(&format!("{stream}.conflict-3")));
+    for (stream, copy) in streams.iter().zip(&copies) {
+        let event = format!("elem(:persistent_term.get(:old_{stream}), 1)");
+        ground.ask(
+            node,
+            &format!(":ok = :khepri.put(:reg_gh, {copy}, {event})"),
+        );
+    }
+    guest.expect(&["cluster_examined 1"], &["store-erased", "unexamined"]);
+    for stream in streams {
+        let copy = format!(r#"[:streams, "{stream}.conflict-3"]"#);
+        ground.ask(node, &format!(":ok = :khepri.delete(:reg_gh, {copy})"));
+    }
+    guest.expect(&[ERASED], &[]);
+    events(ground, "restore saved --replace");
     assert_eq!(ground.ids("a.conflict-1"), "old");
     guest.expect(&["cluster_examined 1"], &["store-erased", "unexamined"]);
 }

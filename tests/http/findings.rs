@@ -48,6 +48,16 @@ fn equal_findings_are_one_card_that_a_phone_shows_first() {
         }
         browser.wait("document.documentElement.scrollWidth <= 390");
         browser.picture("page-phone.png");
+
+        // A phone has no scroll bars, so a long command looked complete.
+        let note = |words: usize| {
+            browser.value(&format!(
+                "(fill($('next'), commandBlock('word '.repeat({words}))), $('next').hidden = false,
+                  markLongCommands(), getComputedStyle($('next').firstChild, '::after').content)"
+            ))
+        };
+        assert_eq!(note(9), "none");
+        assert!(note(200).to_string().contains("Scroll"));
         assert_eq!(browser.complaints(), Vec::<String>::new());
     });
 }

@@ -9,6 +9,7 @@ mod health;
 mod page;
 mod past;
 mod picture;
+mod procedures;
 mod reload;
 mod scrape;
 mod service;

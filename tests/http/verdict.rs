@@ -90,6 +90,11 @@ fn the_verdict_and_the_history_follow_an_outage() {
         members.pop().unwrap().kill9();
         expect(browser, "faults", "does not answer: ex_esdb@node2");
         assert_eq!(browser.value("getSelection() + ''"), "★ ex_esdb@node0");
+        // A figure changes although it is selected.
+        let figure = "$('figures').lastChild.firstChild.firstChild";
+        let select = format!("getSelection().setBaseAndExtent({figure}, 0, {figure}, 1)");
+        let selected = browser.value(&format!("({select}, {figure}.data)"));
+        browser.wait(&format!("{figure}.data !== {selected}"));
         browser.value("getSelection().selectAllChildren(document.body)");
         members.pop().unwrap().kill9();
         expect(browser, "faults", "No majority");
@@ -109,6 +114,9 @@ fn the_verdict_and_the_history_follow_an_outage() {
         members.pop().unwrap().kill9();
         expect(browser, "unknown", "No member answers");
         browser.wait("$('cards').textContent.includes('node-unknown')");
+        // The store stays, and so its members still cannot be dismissed.
+        let marked = "$('stores').querySelectorAll('li .trouble').length === 3";
+        browser.wait(&format!("{marked} && !$('rows').querySelector('button')"));
         let history = browser.value(HISTORY).to_string();
         assert!(!history.contains("solved"), "{history}");
 
@@ -142,6 +150,27 @@ fn a_store_whose_members_have_all_died_is_not_healthy() {
         assert!(copied(browser, "beamlink doctor").ends_with(" ex_esdb@node0"));
         let history = browser.value("$('events').textContent").to_string();
         assert!(!history.contains("no-quorum solved"), "{history}");
+    });
+}
+
+/// The page said "healthy" if it had started after all nodes with the store had died.
+#[test]
+#[ignore = "system"]
+fn gateways_without_a_store_are_not_healthy() {
+    with_browser(|ground, browser| {
+        let _gateways = [0, 1].map(|at| {
+            let mut node = start(ground.beam("gateway", at));
+            let load = ":application.load({:application, :ex_esdb_gater, [vsn: ~c'0']})";
+            node.value(&format!("{load}; :ok = :application.start(:ex_esdb_gater)"));
+            node
+        });
+        let _beamlink = join(ENCRYPTED.of_beamlink(ground.beamlink(GUEST)), browser);
+        expect(browser, "faults", "has none: gateway@node0, gateway@node1");
+        let metrics = get(&ground.hosts[GUEST], "/metrics/cluster").body;
+        assert!(
+            metrics.contains("\nbeamlink_cluster_examined 0"),
+            "{metrics}"
+        );
     });
 }
 
@@ -181,6 +210,11 @@ fn a_lost_node_counts_for_a_while_and_its_dismissal_ends_when_it_returns() {
         // Scaling down kept the verdict red for ten minutes.
         expect(browser, "healthy", "app@node1 has left");
         browser.wait(is_dismissed);
+        // Its card was a red fault under the green verdict.
+        browser.value("$('dismissed').lastChild.click()");
+        let kinds = browser.value("[...$('cards').children].map(card => card.className)");
+        assert_eq!(kinds, json!(["finding hint"]));
+        browser.value("$('rows').querySelector('button').click()");
 
         // The node returns and is lost again while the page is closed.
         browser.open("about:blank");

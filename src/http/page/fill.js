@@ -1,10 +1,11 @@
 // Changes the content of elements in place, so that a refresh keeps the selection and the focus.
 
-// Returns whether the reader's selection begins or ends in this text. Changing the text would end
-// the selection, so it waits. The verdict never waits.
-const isHeld = text => {
+// Returns whether `element` is a step or a command in which the reader's selection begins or ends.
+// A change would end the selection, so it waits. Nothing else does, because old figures mislead.
+const isHeld = element => {
+  if (!element.matches(".steps > li, .command")) return false;
   const {isCollapsed, anchorNode, focusNode} = getSelection();
-  return !isCollapsed && [anchorNode, focusNode].includes(text) && !$("verdict").contains(text);
+  return !isCollapsed && (element.contains(anchorNode) || element.contains(focusNode));
 };
 
 // Makes the children of `parent` equal to `content`, which may have strings and empty values.
@@ -16,8 +17,8 @@ function fill(parent, ...content) {
     if (!old) parent.append(child);
     else if (old.nodeName !== child.nodeName) old.replaceWith(child);
     else if (old instanceof Text) {
-      if (old.data !== child.data && !isHeld(old)) old.data = child.data;
-    } else {
+      if (old.data !== child.data) old.data = child.data;
+    } else if (!isHeld(old)) {
       if (old.className !== child.className) old.className = child.className;
       fill(old, ...child.childNodes);
     }

@@ -28,22 +28,28 @@ function whyNotConnected(node, findings) {
 
 // Returns what follows the head of a card.
 function bodyOf({general, findings}) {
-  const [first, ...others] = findings, {restart} = first.steps;
+  const [first, ...others] = findings, {restart, removal} = first.steps;
   const {means, own} = others.length ? general : {means: first.means, own: first.steps.own};
   const seen = finding => `${subjectsOf(finding).join(" – ")}: ${finding.seen}.`;
   const named = ({name, command}) => [make("h4", name), commandBlock(command)];
   const isNew = command => !commandsIn(own).includes(command);
   const another = finding => box("div", "", make("p", seen(finding)),
     ...commandsIn(finding.steps.own).filter(isNew).map(commandBlock),
-    ...finding.steps.commands.flatMap(named));
+    ...removal.length ? [] : finding.steps.commands.flatMap(named));
+  // For a member that is down, the procedure is the remedy, and the commands only remove it.
+  const removing = finding => finding.steps.commands.flatMap(({command}) =>
+    named({name: "remove " + subjectsOf(finding), command}));
   return [box("p", "", ...prose(others.length ? seen(first) : first.seen + ".")),
     box("div", "", others.length > 0
       && box("details", "", make("summary", others.length + " more like this"),
         ...others.map(another))),
     box("p", "", ...prose(`It means: ${means}.`)), make("h3", "To do"), stepList(own),
-    ...first.steps.commands.flatMap(named),
-    restart.length > 0 && box("details", "", make("summary", "The steps for a start or restart"),
-      stepList(restart))];
+    box("div", "", ...removal.length ? [] : first.steps.commands.flatMap(named)),
+    restart.length > 0
+      && procedure("The steps for a start or restart", removal.length > 0, stepList(restart)),
+    removal.length > 0 && box("details", "removal",
+      make("summary", "For a member that is gone for good"), stepList(removal),
+      ...findings.flatMap(removing))];
 }
 
 function fillCard(card, group) {
@@ -60,11 +66,15 @@ function fillCard(card, group) {
 // there is no fault.
 function precaution(groups, hasFault) {
   const steps = groups[0]?.findings[0].steps.first || [];
-  if (!steps.length) return fill($("first"));
-  const body = commandsIn(steps).length ? stepList(steps)
-    : box("p", "", ...steps.flatMap(step => [...stepOf(step), " "]));
-  fill($("first"), hasFault ? box("div", "first", make("h3", "First"), body)
-    : box("details", "first", make("summary", "Before you follow a hint"), body));
+  const title = hasFault ? "First" : "Before you follow a hint";
+  const showAs = (key, ...content) =>
+    fill(keep("first", key, $("first"), () => box("div", "first")), ...content);
+  const text = box("p", "", ...steps.flatMap(step => [...stepOf(step), " "]));
+  if (commandsIn(steps).length) showAs(title, procedure(title, hasFault, stepList(steps)));
+  else if (steps.length && hasFault) showAs("text", make("h3", title), text);
+  else if (steps.length) showAs("text", box("details", "", make("summary", title), text));
+  keepOpened("first");
+  sweep("first");
 }
 
 // Shows one card for each group. A card that stays is changed in place, so it stays open.
@@ -82,6 +92,7 @@ function cards(groups, isWell, dismissed) {
     fillCard(card, group);
     return card;
   });
+  const past = keepOpened("card");
   sweep("card");
-  arrange($("cards"), all);
+  arrange($("cards"), [...all, ...past]);
 }

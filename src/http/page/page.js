@@ -175,7 +175,7 @@ function gossip(view) {
 function troubleOf(name, store, nodes) {
   const node = nodes.find(node => node.name === name);
   if (node?.cut_off) return "cut off";
-  if (node && node.state !== "up") return states[node.state];
+  if (node?.state !== "up") return states[node?.state ?? "down"];
   return store.absent?.includes(name) && "not in the store";
 }
 
@@ -198,11 +198,14 @@ function stores({stores: all, nodes}) {
 
 function backups(all) {
   $("backups-card").hidden = !all.length;
-  fill($("backups"), ...all.flatMap(({store, age, missing_events: missing}) => [
+  const count = (label, events, colour) =>
+    [make("dt", label), make("dd", events ?? "unknown", events ? colour : "")];
+  fill($("backups"), ...all.flatMap(({store, age, error, ...backup}) => [
     make("dt", `age of the copy of ${store || "any store"}`),
     make("dd", age == null ? "never complete" : time(age)),
-    make("dt", "saved events that it lacks"),
-    make("dd", missing ?? "unknown", missing ? "bad" : "")]));
+    ...count("saved events that the store lacks", backup.missing_events, "bad"),
+    ...count("saved events that the store has overwritten", backup.overwritten_events, "warn"),
+    error && make("dd", `The backup waits: ${error}.`, "bad error")]));
 }
 
 function show(all) {
@@ -228,13 +231,15 @@ function show(all) {
   picture(view.nodes.filter(node => counts(view, node)), view.edges, leaders, members);
   lastHour(view);
   table(view, leaders);
-  const isWell = view.verdict?.state === "healthy" && !warnings.length && !isStale;
+  const isWell = view.verdict?.state === "healthy" && !warnings.length && !isStale
+    && !view.backups?.some(backup => backup.error);
   cards(groups, isWell, all.findings.length - view.findings.length);
   $("cookie").hidden = !view.commands_need_cookie || !document.querySelector(".command");
   stores(view);
   backups(view.backups || []);
   gossip(view);
   light();
+  markLongCommands();
 }
 
 // The times of the last event or attempt to connect, and of the last event. Both are by the

@@ -34,3 +34,10 @@ addEventListener("click", ({target}) => {
   getSelection().selectAllChildren(target.previousSibling);
   document.execCommand("copy");
 });
+
+// Marks the commands that are higher than their block, because a phone shows no scroll bar.
+function markLongCommands() {
+  for (const text of document.querySelectorAll(".command pre"))
+    text.parentElement.toggleAttribute("data-long", text.scrollHeight > text.clientHeight + 1);
+}
+addEventListener("toggle", markLongCommands, true);

@@ -119,6 +119,12 @@ impl BackupDirectory {
         BackupDirectory { flags, ..self }
     }
 
+    /// Returns the absolute path of the directory.
+    #[doc(hidden)]
+    pub fn path(&self) -> &Path {
+        &self.lock.path
+    }
+
     /// Returns the state of each store's backup, sorted by name. It asks neither a node nor the
     /// disk. Without any store, it returns one status that has no name and no age.
     pub fn status(&self) -> Vec<BackupStatus> {

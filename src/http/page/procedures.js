@@ -1,0 +1,34 @@
+// Procedures: steps that the reader follows over minutes. Their finding often ends before the last
+// step, so an open procedure stays until the reader closes it.
+
+// Returns the folded `content`. `isOpen` counts only when the page first shows it.
+function procedure(title, isOpen, ...content) {
+  const element = box("details", "procedure", make("summary", title),
+    box("p", "ended", "The finding has ended or changed. Finish the steps that you have begun. ",
+      make("button", "Close")),
+    ...content);
+  element.open = isOpen;
+  return element;
+}
+
+// Keeps the elements of this `kind` that have an open procedure, although this refresh has not
+// shown them. Marks them as past, and returns them.
+function keepOpened(kind) {
+  const past = [];
+  for (const [id, element] of kept) {
+    if (!id.startsWith(kind + "\n")) continue;
+    const opened = element.querySelector(".procedure[open]");
+    const isPast = element.seen !== latest && !!opened && !opened.closest("details:not([open])");
+    element.classList.toggle("past", isPast);
+    if (!isPast) continue;
+    element.seen = latest;
+    past.push(element);
+  }
+  return past;
+}
+
+addEventListener("click", ({target}) => {
+  if (!target.matches(".ended button")) return;
+  target.closest(".procedure").open = false;
+  show(whole);
+});
