@@ -120,3 +120,14 @@ tests:
           - {labels: '{instance="stopped"}', value: 1}
           - {labels: '{instance="never"}', value: 1}
           - {labels: '{instance="erased"}', value: 1}
+  - name: overwritten events only warn
+    interval: 1m
+    input_series:
+      - {series: 'beamlink_backup_overwritten_events{instance="races"}', values: '0 0 2 4 900x6'}
+      - {series: 'beamlink_backup_overwritten_events{instance="none"}', values: '0x10'}
+    promql_expr_test:
+      - expr: count by (alertname, instance, severity) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - labels: '{alertname="BeamlinkEventsOverwritten", instance="races", severity="warning"}'
+            value: 1

@@ -93,7 +93,7 @@ groups:
         for: 3m
         labels: {severity: critical}
         annotations:
-          summary: "No member answers {{ $labels.instance }}: the cluster is down, or unreachable"
+          summary: "{{ $labels.instance }} reaches no member of the cluster, or of a store"
       # The alerts below need --backup.
       - alert: BeamlinkBackupOld
         # The age is +Inf until the first copy is complete. Wait, because a restart causes that.
@@ -107,4 +107,11 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.store }} lacks saved events: follow Restore in docs/BACKUP.md"
+          summary: "{{ $labels.store }} lacks saved events: run beamlink events restore"
+      - alert: BeamlinkEventsOverwritten
+        # Only warn, because an application whose writers race each other causes this regularly.
+        expr: beamlink_backup_overwritten_events > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.store }} has overwritten saved events: see /readyz"
