@@ -19,33 +19,27 @@ pub(crate) struct ClusterView {
     /// Milliseconds since 1970.
     pub(crate) at: u64,
     pub(crate) uptime: f64,
-    /// Empty if the node is older than this field.
-    #[serde(default)]
     pub(crate) verdict: Verdict,
     /// Whether the cookie came from `--cookie`, so that the commands of the remedies lack it.
-    #[serde(default)]
     pub(crate) commands_need_cookie: bool,
     pub(crate) ready: bool,
     /// The number of peers that it needs to be ready.
     pub(crate) wanted: usize,
     /// Why it is not ready.
     pub(crate) reasons: Vec<String>,
-    /// As in `/readyz`. Empty if the node is older than this field.
-    #[serde(default)]
+    /// As in `/readyz`.
     pub(crate) warnings: Vec<String>,
     pub(crate) nodes: Vec<Node>,
     pub(crate) edges: Vec<Edge>,
     pub(crate) stores: Vec<Store>,
     /// The backup of each store. Empty without `--backup`.
-    #[serde(default)]
     pub(crate) backups: Vec<Backup>,
     pub(crate) gossip: Gossip,
     pub(crate) calls: Calls,
     /// What is wrong, the likeliest cause first: [`beamlink::doctor::Finding`], with the `title` of
     /// its code, and its remedy in parts as `steps`.
     pub(crate) findings: Vec<serde_json::Value>,
-    /// What happened in the last hour, the oldest first. Empty if the node is older than this field.
-    #[serde(default)]
+    /// What happened in the last hour, the oldest first.
     pub(crate) history: Vec<Entry>,
 }
 
@@ -81,10 +75,8 @@ pub(crate) struct Node {
     /// Why it is not connected.
     pub(crate) refused: Option<String>,
     /// Whether it is connected, but has not answered our last question within a second.
-    #[serde(default)]
     pub(crate) unresponsive: bool,
     /// Whether a finding says that a partition separates it from the others.
-    #[serde(default)]
     pub(crate) cut_off: bool,
     /// Since when it has had no connection, in milliseconds since 1970.
     pub(crate) absent_since: Option<u64>,
@@ -136,7 +128,6 @@ pub(crate) struct Store {
     pub(crate) name: String,
     pub(crate) members: Vec<String>,
     /// The members that a fault names as down, or as not running the store.
-    #[serde(default)]
     pub(crate) absent: Vec<String>,
     /// The leader of each side that has one. A store that is split has several.
     pub(crate) leaders: Vec<String>,

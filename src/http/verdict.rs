@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 const MOST_NAMES: usize = 3;
 
 /// The verdict on the cluster.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Verdict {
     /// `healthy`, `starting`, `incomplete` or `faults`, as in the doctor's JSON, or `unknown`.
     state: String,

@@ -59,7 +59,9 @@ fn cluster(count: usize, trouble: Trouble) -> Value {
     json!({
         "node": OWN, "version": "1", "at": 1_800_000_000_000_u64, "uptime": 7200, "ready": true, "wanted": 2, "reasons": [],
         "nodes": names.iter().enumerate().map(node).collect::<Vec<_>>(), "edges": edges,
-        "stores": [{"name": "reg_gh", "members": [names[0], names[1]], "leaders": [names[0]]}],
+        "stores": [{"name": "reg_gh", "members": [names[0], names[1]], "leaders": [names[0]],
+            "absent": []}],
+        "verdict": {"state": "healthy", "headline": "healthy"}, "warnings": [], "backups": [],
         "gossip": {"received": {}, "sent": 0, "not_sent": 0},
         "calls": {"made": 0, "made_failed": 0, "served": 0, "served_failed": 0}, "findings": [],
         "history": history,

@@ -276,16 +276,20 @@ mod tests {
 
     fn node(name: &str, state: &str, received: u64) -> serde_json::Value {
         json!({"name": name, "state": state, "own": name.starts_with("zz"), "hidden": false, "named": false,
+            "unresponsive": false, "cut_off": false,
             "received": received, "sent": 0, "outbox": 0, "otp": "27", "uptime": 61.0})
     }
 
     fn view(at: u64, received: u64) -> ClusterView {
         let view = json!({
             "node": "zz@h", "version": "1", "at": at, "uptime": 3.0, "ready": false, "wanted": 3,
-            "reasons": ["1 of 3 peers are up"],
+            "reasons": ["1 of 3 peers are up"], "warnings": [], "backups": [], "history": [],
+            "verdict": {"state": "faults", "headline": "1 fault", "detail": "", "listing": ""},
+            "commands_need_cookie": false,
             "nodes": [node("a@h", "up", received), node("b@h", "down", 0), node("zz@h", "up", 0)],
             "edges": [{"from": "zz@h", "to": "a@h", "up": true}, {"from": "zz@h", "to": "b@h", "up": false}],
-            "stores": [{"name": "reg_gh", "members": ["a@h", "b@h"], "leaders": ["a@h"], "streams": 7}],
+            "stores": [{"name": "reg_gh", "members": ["a@h", "b@h"], "leaders": ["a@h"], "streams": 7,
+                "absent": []}],
             "gossip": {"received": {"heartbeat": 5, "undecryptable": 2}, "sent": 7, "not_sent": 0},
             "calls": {"made": 1, "made_failed": 0, "served": 4, "served_failed": 0},
             "findings": [{"code": "cookie-mismatch", "seen": "b@h says no", "severity": "fault",

@@ -18,7 +18,7 @@ const told = ({kind, nodes, detail}) => {
 };
 
 function lastHour(view) {
-  const events = view.history || [];
+  const events = view.history;
   strip(view, events);
   const rows = events.map(event => {
     const [from, to] = [event.earliest ?? event.ago, event.ago].map(ago => clock(view.at - ago * 1000));

@@ -176,7 +176,7 @@ function troubleOf(name, store, nodes) {
   const node = nodes.find(node => node.name === name);
   if (node?.cut_off) return "cut off";
   if (node?.state !== "up") return states[node?.state ?? "down"];
-  return store.absent?.includes(name) && "not in the store";
+  return store.absent.includes(name) && "not in the store";
 }
 
 function stores({stores: all, nodes}) {
@@ -214,9 +214,9 @@ function show(all) {
   const view = latest = withoutDismissed(all);
   const leaders = new Set(view.stores.flatMap(store => store.leaders)), members = new Set(view.stores.flatMap(store => store.members));
   // The fault that the verdict names comes first.
-  const isWorst = group => group.general.code === view.verdict?.worst;
+  const isWorst = group => group.general.code === view.verdict.worst;
   const groups = equalFindings(view.findings).sort((one, other) => isWorst(other) - isWorst(one));
-  const warnings = [...view.warnings || []];
+  const warnings = [...view.warnings];
   if (!view.ready) warnings.unshift("not ready: " + view.reasons.join("; "));
   verdict(view, warnings);
   fill($("own"), view.node);
@@ -231,12 +231,12 @@ function show(all) {
   picture(view.nodes.filter(node => counts(view, node)), view.edges, leaders, members);
   lastHour(view);
   table(view, leaders);
-  const isWell = view.verdict?.state === "healthy" && !warnings.length && !isStale
-    && !view.backups?.some(backup => backup.error);
+  const isWell = view.verdict.state === "healthy" && !warnings.length && !isStale
+    && !view.backups.some(backup => backup.error);
   cards(groups, isWell, all.findings.length - view.findings.length);
   $("cookie").hidden = !view.commands_need_cookie || !document.querySelector(".command");
   stores(view);
-  backups(view.backups || []);
+  backups(view.backups);
   gossip(view);
   light();
   markLongCommands();

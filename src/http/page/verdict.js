@@ -3,7 +3,7 @@ const UNANSWERED = {state: "unknown", headline: "unknown", detail: "beamlink is 
 const signs = {healthy: "✓", faults: "✕", unknown: "?"};
 
 function verdict(view, warnings) {
-  const {state, headline, worst, detail, listing, next} = !isStale && view.verdict || UNANSWERED;
+  const {state, headline, worst, detail, listing, next} = isStale ? UNANSWERED : view.verdict;
   const notes = [detail, listing].filter(Boolean).map(note => make("span", note + ". "));
   $("verdict").className = state;
   fill($("verdict"), make("i", signs[state] || "…"), make("b", "Cluster: " + headline), " ",
