@@ -22,10 +22,12 @@ const SOURCES: &str = concat!(
     include_str!("page/page.js"),
 );
 
-/// The sources without their indentation and their lines of comments.
+/// The sources without their indentation and their lines of comments. No code may follow a comment
+/// that begins a line.
 static SCRIPT: LazyLock<String> = LazyLock::new(|| {
     let lines = SOURCES.split_inclusive('\n').map(str::trim_start);
-    lines.filter(|line| !line.starts_with("//")).collect()
+    let is_comment = |line: &str| ["//", "/**", "*"].iter().any(|mark| line.starts_with(mark));
+    lines.filter(|line| !is_comment(line)).collect()
 });
 
 static PAGE: LazyLock<String> = LazyLock::new(|| {

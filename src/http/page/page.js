@@ -32,7 +32,11 @@ const isConnected = node => node.state === "up" || node.state === "silent";
 const words = {heartbeat: "heartbeats from peers", own_echo: "our own, echoed", undecryptable: "encrypted with a different secret",
   encrypted_but_no_secret: "encrypted, we have no secret", plain_but_secret: "plain, we have a secret", malformed: "not a heartbeat"};
 const kept = new Map(); // The elements of the page by kind and key. They are changed in place, so that focus stays where it is.
-let chosen = null, before = null, latest = null, whole = null;
+let chosen = null, before = null;
+/** @type {View} */
+let latest = null;
+/** @type {View} */
+let whole = null;
 let isStale = false; // Whether beamlink has stopped answering, so that the page shows the past.
 
 const keep = (kind, key, parent, create) => {

@@ -1,7 +1,14 @@
+// @ts-check
 // The first line and the title. The server decides what they say, unless it has stopped answering.
+/** @type {Verdict} */
 const UNANSWERED = {state: "unknown", headline: "unknown", detail: "beamlink is not answering"};
+/** @type {Record<string, string>} */
 const signs = {healthy: "✓", faults: "✕", unknown: "?"};
 
+/**
+ * @param {View} view
+ * @param {string[]} warnings
+ */
 function verdict(view, warnings) {
   const {state, headline, worst, detail, listing, next} = isStale ? UNANSWERED : view.verdict;
   const notes = [detail, listing].filter(Boolean).map(note => make("span", note + ". "));
