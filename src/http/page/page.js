@@ -32,7 +32,11 @@ const isConnected = node => node.state === "up" || node.state === "silent";
 const words = {heartbeat: "heartbeats from peers", own_echo: "our own, echoed", undecryptable: "encrypted with a different secret",
   encrypted_but_no_secret: "encrypted, we have no secret", plain_but_secret: "plain, we have a secret", malformed: "not a heartbeat"};
 const kept = new Map(); // The elements of the page by kind and key. They are changed in place, so that focus stays where it is.
-let chosen = null, before = null, latest = null, whole = null;
+let chosen = null, before = null;
+/** @type {View} */
+let latest = null;
+/** @type {View} */
+let whole = null;
 let isStale = false; // Whether beamlink has stopped answering, so that the page shows the past.
 
 const keep = (kind, key, parent, create) => {
@@ -175,8 +179,8 @@ function gossip(view) {
 function troubleOf(name, store, nodes) {
   const node = nodes.find(node => node.name === name);
   if (node?.cut_off) return "cut off";
-  if (node && node.state !== "up") return states[node.state];
-  return store.absent?.includes(name) && "not in the store";
+  if (node?.state !== "up") return states[node?.state ?? "down"];
+  return store.absent.includes(name) && "not in the store";
 }
 
 function stores({stores: all, nodes}) {
@@ -198,11 +202,14 @@ function stores({stores: all, nodes}) {
 
 function backups(all) {
   $("backups-card").hidden = !all.length;
-  fill($("backups"), ...all.flatMap(({store, age, missing_events: missing}) => [
+  const count = (label, events, colour) =>
+    [make("dt", label), make("dd", events ?? "unknown", events ? colour : "")];
+  fill($("backups"), ...all.flatMap(({store, age, error, ...backup}) => [
     make("dt", `age of the copy of ${store || "any store"}`),
     make("dd", age == null ? "never complete" : time(age)),
-    make("dt", "saved events that it lacks"),
-    make("dd", missing ?? "unknown", missing ? "bad" : "")]));
+    ...count("saved events that the store lacks", backup.missing_events, "bad"),
+    ...count("saved events that the store has overwritten", backup.overwritten_events, "warn"),
+    error && make("dd", `The backup waits: ${error}.`, "bad error")]));
 }
 
 function show(all) {
@@ -211,9 +218,9 @@ function show(all) {
   const view = latest = withoutDismissed(all);
   const leaders = new Set(view.stores.flatMap(store => store.leaders)), members = new Set(view.stores.flatMap(store => store.members));
   // The fault that the verdict names comes first.
-  const isWorst = group => group.general.code === view.verdict?.worst;
+  const isWorst = group => group.general.code === view.verdict.worst;
   const groups = equalFindings(view.findings).sort((one, other) => isWorst(other) - isWorst(one));
-  const warnings = [...view.warnings || []];
+  const warnings = [...view.warnings];
   if (!view.ready) warnings.unshift("not ready: " + view.reasons.join("; "));
   verdict(view, warnings);
   fill($("own"), view.node);
@@ -228,13 +235,15 @@ function show(all) {
   picture(view.nodes.filter(node => counts(view, node)), view.edges, leaders, members);
   lastHour(view);
   table(view, leaders);
-  const isWell = view.verdict?.state === "healthy" && !warnings.length && !isStale;
+  const isWell = view.verdict.state === "healthy" && !warnings.length && !isStale
+    && !view.backups.some(backup => backup.error);
   cards(groups, isWell, all.findings.length - view.findings.length);
   $("cookie").hidden = !view.commands_need_cookie || !document.querySelector(".command");
   stores(view);
-  backups(view.backups || []);
+  backups(view.backups);
   gossip(view);
   light();
+  markLongCommands();
 }
 
 // The times of the last event or attempt to connect, and of the last event. Both are by the
