@@ -163,7 +163,7 @@ async fn stay_joined(
         }
         (name, peer, library) = own_name::beside_ring(node) => {
             tracing::warn!(
-                "starting again as {name}, because a ring of {library} on {peer} would give keys \
+                "starting again as {name}, because a ring of {library} on {peer} may give keys \
                  to {}; --visible keeps that name",
                 node.name()
             );

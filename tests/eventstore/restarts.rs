@@ -3,11 +3,10 @@
 use crate::eventstore::ground::LIMIT;
 use crate::eventstore::lone::{GUEST, Lone, append, on_real_exesdb, wait_until_saved};
 
-/// Returns the commands of the step `number` in the report `text`.
-fn commands(text: &str, number: usize) -> Vec<&str> {
-    let (_, steps) = text.split_once("\nRESTART ").expect(text);
-    let step = steps.lines().nth(number).expect(text);
-    assert!(step.starts_with(&format!("  {number}. ")), "{text}");
+/// Returns the commands of the step `number` in a remedy.
+fn commands(remedy: &str, number: usize) -> Vec<&str> {
+    let step = remedy.split(". Step ").nth(number).expect(remedy);
+    assert!(step.starts_with(&format!("{number}: ")), "{remedy}");
     let is_command = |span: &&str| span.starts_with("beamlink ") || span.starts_with("mkdir ");
     Vec::from_iter(step.split('`').filter(is_command))
 }
@@ -18,7 +17,7 @@ fn follow(ground: &Lone, line: &str) {
     assert!(has_succeeded, "{line}: {said}");
 }
 
-/// Both nodes stop together, as in the first row of the manual's table, so the store is erased.
+/// Both nodes stop together, so the store is erased.
 #[test]
 #[ignore = "long"]
 fn the_printed_steps_restore_a_store_that_the_restarts_have_erased() {
@@ -38,18 +37,18 @@ fn the_printed_steps_restore_a_store_that_the_restarts_have_erased() {
         second.value("Application.delete_env(:phoenix_pubsub, :name)");
 
         let text = ground.doctor(GUEST, "ex_esdb@node0");
-        assert_eq!(text.matches("events export").count(), 1, "{text}");
-        assert!(text.contains("the steps under RESTART below"), "{text}");
+        assert!(!text.contains("events export"), "{text}");
+        assert!(text.contains("in docs/guides/operate-exesdb.md"), "{text}");
+        let json = ground.doctor(GUEST, "ex_esdb@node0 --json 2>/dev/null");
+        let json: serde_json::Value = serde_json::from_str(&json).unwrap();
+        let text = json["findings"][0]["remedy"].as_str().unwrap().to_owned();
         follow(&ground, &commands(&text, 1).join(" && "));
         follow(&ground, &commands(&text, 3).join(" && "));
         ground.store.members.remove(0).terminate(LIMIT);
         second.terminate(LIMIT);
         let (mut first, mut second) = (boot(&ground, 0), boot(&ground, 1));
         follow(&ground, commands(&text, 4)[0]);
-        let [compare, import] = commands(&text, 5)[..] else {
-            panic!("{text}");
-        };
-        follow(&ground, &format!("! {compare} && {import} && {compare}"));
+        follow(&ground, commands(&text, 5)[0]);
         wait_until_saved([&mut first, &mut second], &streams);
     });
 }

@@ -160,14 +160,9 @@ fn by_hand() -> Steps {
 pub(crate) const STOP_WRITES: &str = "stop the writes, but no node or application that contains \
     ExESDB, and wait 10 s for appends under way";
 
-/// The explanation of a remedy that lets a node join. Section 6 of `docs/EXESDB.md` has the same.
-const JOINING: &str = "An ExESDB node loses appends while it joins its store, so follow the row \
-    for a crashed member in section 6 of docs/EXESDB.md. Make room or repair the host first. When \
-    the node is ready to start, fix the running nodes, stop the writes, and wait 10 s. Export, \
-    with `--replica --allow-incomplete` on each running node if there is no quorum. Start the node \
-    with the fix's variable, or run the doctor's command, and wait. If the wait fails, run the \
-    doctor. Fix the running nodes again. Compare the export, import it if that fails, and only \
-    then start the writes.";
+/// The beginning of each remedy that lets a node join, in the output of `explain`.
+const JOINING: &str = "with ExESDB, stop the writes first, as \"Start a crashed member\" in \
+    docs/guides/operate-exesdb.md says. Then ";
 
 fn stop_writes() -> Steps {
     passive(format!(
@@ -1350,12 +1345,13 @@ impl Code {
             Severity::Fault => "fault",
             Severity::Hint => "hint",
         };
-        let more = match self.steps().lets_join() {
-            true => format!("{joining} {more}"),
-            false => more.to_owned(),
+        let first = if self.steps().lets_join() {
+            joining
+        } else {
+            ""
         };
         format!(
-            "*{}, {kind}*: {means}.\n\nTo do: {remedy}.\n\n{more}\n",
+            "*{}, {kind}*: {means}.\n\nTo do: {first}{remedy}.\n\n{more}\n",
             section.title()
         )
     }

@@ -4,15 +4,19 @@ use std::fmt::Write as _;
 
 use super::code::Code;
 
+/// The beginning of each remedy that lets a node join.
+const JOINING: &str =
+    "with ExESDB, [stop the writes](guides/operate-exesdb.md#start-a-crashed-member) first. Then ";
+
 /// Returns the text of `docs/TROUBLESHOOTING.md`: the explanations of all codes.
 pub fn troubleshooting() -> String {
     let mut text = "# Why does my cluster not form?\n\n\
         `beamlink doctor [NODE…]` reports these findings, the likeliest cause first, and\n\
         `beamlink explain CODE` shows one. `beamlink explain --all` generates this page.\n\n\
         **An ExESDB node deletes its replica when it stops.** Before you restart one, read\n\
-        [EXESDB.md](EXESDB.md#6-restarts). If it is alone in its store, it also does so when it\n\
-        meets another node, so [save its events](BACKUP.md#a-node-that-is-alone) before you\n\
-        follow any remedy.\n\n"
+        [the guide](guides/operate-exesdb.md#restart). If it is alone in its store, it also does\n\
+        so when it meets another node, so [save its events](BACKUP.md#a-node-that-is-alone)\n\
+        before you follow any remedy.\n\n"
         .to_owned();
     for code in Code::ALL {
         // Ignore the result, because writing to a `String` cannot fail.
@@ -23,7 +27,7 @@ pub fn troubleshooting() -> String {
             text,
             "\n## {code}\n\n**{}.** {}",
             code.title(),
-            code.explanation_with("With ExESDB, [stop the writes](EXESDB.md#6-restarts) first.")
+            code.explanation_with(JOINING)
         );
     }
     text.lines().map(|line| wrapped(line) + "\n").collect()

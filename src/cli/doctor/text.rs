@@ -44,8 +44,13 @@ pub(super) struct SharedAdvice {
 }
 
 impl SharedAdvice {
-    /// Removes that advice from the remedies of `report`.
+    /// Removes that advice from the remedies of `report`. Without a fault, it only says where the
+    /// steps for a restart are, because the reader does not need them now.
     pub(super) fn take(report: &mut Report) -> SharedAdvice {
+        let mut findings = report.findings.iter();
+        if findings.all(|finding| finding.severity != Severity::Fault) {
+            report.take_procedure("the steps under \"Restart\" in docs/guides/operate-exesdb.md");
+        }
         SharedAdvice {
             is_guess: report.is_precaution_a_guess(),
             precaution: report.take_precaution(),

@@ -103,6 +103,10 @@ impl Action for Restore {
         true
     }
 
+    fn refuses_lone_node(&self) -> bool {
+        false
+    }
+
     fn check(&mut self) -> Result<(), Failure> {
         self.waiting = Mutex::new(Some("it had not begun to check the store".to_owned()));
         // Do not open a pipe, because that blocks until somebody writes to it.

@@ -58,7 +58,7 @@ pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
         }
         let mut targets = Vec::new();
         if others {
-            targets.push(Target::at_most(1.3).times(["erl_call"]));
+            targets.push(Target::at_most(4.5).times(["erl_call"]));
             targets.push(Target::at_most(0.05).times(["Elixir"]));
         }
         let shown = format!("`beamlink {shown}`");

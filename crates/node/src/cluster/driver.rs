@@ -27,7 +27,7 @@ use self::avoiding::Watch;
 use self::collisions::Collisions;
 use self::discovering::Discovering;
 use self::unresolved::Unresolved;
-use super::libraries::{self, LibrariesOfPeers, Survey, Warning};
+use super::libraries::{self, LibrariesOfPeers, PeerLibraries, Warning};
 use super::notice::{Notice, Wording};
 use super::visibility::Visibility;
 use super::{
@@ -83,7 +83,7 @@ enum Outcome {
     /// A peer, and the nodes that it lists.
     Mesh(NodeName, Vec<NodeName>),
     /// A peer, the libraries that it runs, and perhaps a warning about it.
-    Surveyed(PeerInfo, Survey, Option<Event>),
+    Surveyed(PeerInfo, PeerLibraries, Option<Event>),
     /// A peer, and the warnings that follow from its signs.
     Warnings(NodeName, Vec<Warning>),
     /// The connection events of a new temporary hidden node.

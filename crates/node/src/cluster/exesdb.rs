@@ -98,9 +98,7 @@ pub(crate) async fn protect(
     runtime: &Runtime,
     peer: &NodeName,
 ) -> Result<(Vec<NodeName>, Vec<NodeName>), RpcError> {
-    let mut nodes = NodeName::all_in(&call(runtime, peer, ("erlang", "nodes"), vec![]).await?);
-    nodes.push(peer.clone());
-    nodes.sort();
+    let nodes = admission::cluster(runtime, peer).await?;
     let gateways = Gateways::find(runtime, peer, nodes).await?;
     let (name, protects) = (runtime.name(), true);
     let action = Action::Protect(Guest { name, protects });

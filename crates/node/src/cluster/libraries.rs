@@ -194,7 +194,7 @@ pub(super) enum Warning {
 
 /// What a peer runs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Survey {
+pub(super) struct PeerLibraries {
     /// Whether it may be harmed by guests that come and go.
     pub(super) restricts_guests: bool,
     /// Whether Swarm's tracker runs.
@@ -245,7 +245,7 @@ pub(super) async fn ask(
     runtime: &Runtime,
     peer: &NodeName,
     restrict_guests: impl Fn(&[&str]) -> bool,
-) -> Option<Survey> {
+) -> Option<PeerLibraries> {
     let loaded = ("application", "loaded_applications");
     let (applications, registered) = tokio::join!(
         list::<(Atom, IgnoredAny, IgnoredAny)>(runtime, peer, loaded),
@@ -255,7 +255,7 @@ pub(super) async fn ask(
     let has_tracker = (registered.iter()).any(|name| name.as_str() == "Elixir.Swarm.Tracker");
     let applications = Vec::from_iter(applications.iter().map(|(name, ..)| name.as_str()));
     let is_loaded = |library: &Library| applications.contains(&library.application());
-    Some(Survey {
+    Some(PeerLibraries {
         restricts_guests: restrict_guests(&applications),
         has_swarm: is_loaded(&Library::Swarm) && has_tracker,
         loaded: WITH_SIGN.into_iter().filter(is_loaded).collect(),

@@ -5,7 +5,7 @@ use tokio::time::{Instant, timeout};
 
 use super::error::{AppendError, StoreError};
 use super::event::NewEvent;
-use super::exesdb::Replica;
+use super::exesdb::ReplicaClient;
 use super::plan::{Expected, Plan, Step};
 use super::records::check_stream;
 use super::store::{Store, persist};
@@ -165,7 +165,7 @@ impl Append<'_> {
     /// repeats a command whose leader went down, and reports the result of the repetition.
     async fn send(
         &mut self,
-        leader: &Replica,
+        leader: &ReplicaClient,
         mut at: u64,
         skip: usize,
     ) -> Result<Option<u64>, StoreError> {

@@ -30,7 +30,7 @@ pub enum StoreError {
     /// store that is not ExESDB's. Nothing was written, and a retry does not help.
     #[error(
         "this version of beamlink cannot use the store on {node} ({}): {reason}; it supports \
-         ex_esdb 0.11 with khepri 0.17 to 0.19",
+         ex_esdb 0.11 with khepri 0.17 to 0.20",
         if .versions.is_empty() { "versions unknown".to_owned() } else { .versions.join(", ") }
     )]
     Incompatible {

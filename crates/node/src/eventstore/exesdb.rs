@@ -63,7 +63,7 @@ enum Appended {
 
 /// A store on one of its nodes.
 #[derive(Debug, Clone)]
-pub(super) struct Replica {
+pub(super) struct ReplicaClient {
     pub(super) link: Link,
     pub(super) store: Atom,
     pub(super) node: NodeName,
@@ -74,7 +74,7 @@ pub(super) struct Replica {
     pub(super) server: Option<Term>,
 }
 
-impl Replica {
+impl ReplicaClient {
     fn id(&self) -> Term {
         Term::Atom(self.store.clone())
     }
@@ -144,16 +144,16 @@ impl Replica {
 
     /// Returns a clone that does not check whether the node still runs the same ra server. That
     /// saves a tenth of the time of a small request.
-    pub(super) fn unchecked(&self) -> Replica {
-        Replica {
+    pub(super) fn unchecked(&self) -> ReplicaClient {
+        ReplicaClient {
             server: None,
             ..self.clone()
         }
     }
 
     /// Returns a clone with another time limit.
-    pub(super) fn within(&self, limit: Duration) -> Replica {
-        Replica {
+    pub(super) fn within(&self, limit: Duration) -> ReplicaClient {
+        ReplicaClient {
             limit,
             ..self.clone()
         }

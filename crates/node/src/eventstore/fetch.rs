@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use super::error::StoreError;
 use super::event::{Event, NewEvent};
-use super::exesdb::{Replica, event_path};
+use super::exesdb::{ReplicaClient, event_path};
 use super::link::Link;
 use super::records::{event, map};
 use crate::otp::erpc::Script;
@@ -55,7 +55,7 @@ pub(super) fn excess(record: &str, size: usize, limit: usize, unit: &str) -> Str
     format!("{record} has {size} {unit}, more than the limit of {limit} {unit}")
 }
 
-impl Replica {
+impl ReplicaClient {
     /// Returns what `khepri:get/3` answers for the first of `paths`: at least one answer, and as
     /// many as fit into a page. `first` describes the first path for [`StoreError::TooLarge`].
     pub(super) async fn fetch(

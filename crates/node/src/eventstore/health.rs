@@ -173,7 +173,7 @@ impl Health {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::exesdb::store::Replica;
+    use crate::cluster::exesdb::store::ReplicaState;
 
     fn node(letter: char) -> NodeName {
         format!("{letter}@host").parse().unwrap()
@@ -184,7 +184,7 @@ mod tests {
         let views = views.split_whitespace().map(|word| {
             let nodes: Vec<_> = word.chars().map(node).collect();
             let view = View {
-                replica: Replica::Running {
+                replica: ReplicaState::Running {
                     leader: Some(nodes[1].clone()),
                     members: nodes[2..].iter().cloned().collect(),
                 },

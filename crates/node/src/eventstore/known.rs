@@ -23,7 +23,7 @@ pub(super) struct Leader {
 
 /// What the nodes answered in one survey of the store.
 #[derive(Debug, Default)]
-pub(super) struct Survey {
+pub(super) struct StoreViews {
     pub(super) views: BTreeMap<NodeName, View>,
     /// The pid of the ra server on each node that runs the store.
     pub(super) servers: BTreeMap<NodeName, Term>,
@@ -45,12 +45,12 @@ pub(super) struct Known {
     /// Whether the store had only one member when it last had a leader, and no survey has found
     /// more members since.
     had_one_member: bool,
-    last: Survey,
+    last: StoreViews,
 }
 
 impl Known {
     /// Replaces the last survey, and returns the health of the store.
-    pub(super) fn update(&mut self, survey: Survey) -> Health {
+    pub(super) fn update(&mut self, survey: StoreViews) -> Health {
         self.last = survey;
         let health = self.health();
         if let (Some(_), Some(side)) = (&health.leader, health.sides.first()) {
@@ -65,7 +65,7 @@ impl Known {
         health
     }
 
-    pub(super) fn last_survey(&self) -> &Survey {
+    pub(super) fn last_survey(&self) -> &StoreViews {
         &self.last
     }
 
@@ -74,7 +74,7 @@ impl Known {
     }
 
     pub(super) fn health(&self) -> Health {
-        let Survey {
+        let StoreViews {
             views, suspects, ..
         } = &self.last;
         let mut health = Health::of(views, &self.last.asked);
@@ -128,7 +128,7 @@ impl Known {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::exesdb::store::Replica;
+    use crate::cluster::exesdb::store::ReplicaState;
 
     fn node(letter: char) -> NodeName {
         format!("{letter}@h").parse().unwrap()
@@ -136,21 +136,21 @@ mod tests {
 
     /// `a1abc` says that a has the server 1, and the members a, b and c, of which the first leads.
     /// `a` is listed and does not answer, and `a-` has stopped the store. `!` adds events.
-    fn survey(words: &str) -> Survey {
-        let mut survey = Survey::default();
+    fn survey(words: &str) -> StoreViews {
+        let mut survey = StoreViews::default();
         for word in words.split_whitespace() {
             let letters = Vec::from_iter(word.trim_end_matches('!').chars());
             let own = node(letters[0]);
             let replica = match letters[1..] {
                 [] => None,
-                [_] => Some(Replica::Stopped),
+                [_] => Some(ReplicaState::Stopped),
                 [server, leader, ..] => {
                     survey
                         .servers
                         .insert(own.clone(), format!("{own}{server}").into());
                     let members = letters[2..].iter().copied().map(node).collect();
                     let leader = Some(node(leader));
-                    Some(Replica::Running { leader, members })
+                    Some(ReplicaState::Running { leader, members })
                 }
             };
             let view = |replica| View {

@@ -15,9 +15,9 @@ use tokio::time::{Instant, sleep};
 use tracing::Instrument as _;
 
 use super::error::StoreError;
-use super::exesdb::{self, AT_ONCE, Replica};
+use super::exesdb::{self, AT_ONCE, ReplicaClient};
 use super::health::Health;
-use super::known::{Known, Leader, Survey};
+use super::known::{Known, Leader, StoreViews};
 use super::link::Link;
 use super::sides::OtherSide;
 use super::view::Answer;
@@ -118,8 +118,8 @@ impl Locator {
         }
     }
 
-    fn node(&self, node: &NodeName, limit: Duration) -> Replica {
-        Replica {
+    fn node(&self, node: &NodeName, limit: Duration) -> ReplicaClient {
+        ReplicaClient {
             link: self.link.clone(),
             store: self.store.clone(),
             node: node.clone(),
@@ -128,16 +128,16 @@ impl Locator {
         }
     }
 
-    fn replica_of(&self, leader: &Leader, limit: Duration) -> Replica {
-        Replica {
+    fn replica_of(&self, leader: &Leader, limit: Duration) -> ReplicaClient {
+        ReplicaClient {
             server: Some(leader.server.clone()),
             ..self.node(&leader.node, limit)
         }
     }
 
     /// Returns the replica that the last survey found on `node`.
-    pub(super) fn replica(&self, node: &NodeName, limit: Duration) -> Option<Replica> {
-        Some(Replica {
+    pub(super) fn replica(&self, node: &NodeName, limit: Duration) -> Option<ReplicaClient> {
+        Some(ReplicaClient {
             server: Some(self.state.lock().unpoisoned().known.server(node)?),
             ..self.node(node, limit)
         })
@@ -178,7 +178,7 @@ impl Locator {
     /// Asks every node that may run the store: the known members, the nodes that Swarm names, the
     /// members that those name, and all their visible nodes. The last group is needed because a
     /// node that is booting or split off may be named neither as a worker nor as a member.
-    async fn ask_all(&self, patience: Duration) -> (Survey, Answers) {
+    async fn ask_all(&self, patience: Duration) -> (StoreViews, Answers) {
         let store = self.store.as_str();
         let mut asked = self.state.lock().unpoisoned().known.members.clone();
         // Look for the store and ask the known members at the same time. A member that does not
@@ -220,10 +220,10 @@ impl Locator {
             answers.extend(self.ask(&(&named - &asked)).await);
             asked.extend(named.clone());
         }
-        let mut survey = Survey {
+        let mut survey = StoreViews {
             suspects: &listed - &strangers,
             asked,
-            ..Survey::default()
+            ..StoreViews::default()
         };
         for (node, answer) in &answers {
             survey.views.insert(node.clone(), answer.view(store));
@@ -335,7 +335,10 @@ impl Locator {
     ///
     /// Each call makes its own confirmation. One of them at a time runs in a task, so that a silent
     /// leader is given up even if all callers are cancelled before their confirmations time out.
-    pub(super) async fn leader(self: &Arc<Self>, limit: Duration) -> Result<Replica, StoreError> {
+    pub(super) async fn leader(
+        self: &Arc<Self>,
+        limit: Duration,
+    ) -> Result<ReplicaClient, StoreError> {
         let leader = self.known_or_found_leader().await?;
         let Ok(confirming) = self.confirming.clone().try_lock_owned() else {
             return self.confirm(leader, limit).await;
@@ -358,7 +361,7 @@ impl Locator {
         confirmed.await.unwrap_or(Err(StoreError::NotConnected))
     }
 
-    async fn confirm(&self, leader: Leader, limit: Duration) -> Result<Replica, StoreError> {
+    async fn confirm(&self, leader: Leader, limit: Duration) -> Result<ReplicaClient, StoreError> {
         let replica = self.replica_of(&leader, limit);
         let members = replica.confirm_leader().await;
         let mut state = self.state.lock().unpoisoned();
@@ -375,7 +378,7 @@ impl Locator {
     /// meanwhile. A leader that goes silent would otherwise hold the read until its time limit.
     pub(super) async fn unless_replaced<T>(
         self: &Arc<Self>,
-        leader: &Replica,
+        leader: &ReplicaClient,
         read: impl Future<Output = Result<T, StoreError>>,
     ) -> Result<T, StoreError> {
         let replaced = async {
@@ -435,14 +438,14 @@ impl Locator {
     }
 
     /// Returns the leader if it was confirmed a moment ago. What it reads may be out of date.
-    pub(super) fn recent_leader(&self, limit: Duration) -> Option<Replica> {
+    pub(super) fn recent_leader(&self, limit: Duration) -> Option<ReplicaClient> {
         let state = self.state.lock().unpoisoned();
         let (leader, at) = state.confirmed.as_ref()?;
         (at.elapsed() < RECENT).then(|| self.replica_of(leader, limit))
     }
 
     /// Notes that a majority has committed a write through `leader`, which also confirms it.
-    pub(super) fn renew(&self, leader: &Replica) {
+    pub(super) fn renew(&self, leader: &ReplicaClient) {
         let confirmed = &mut self.state.lock().unpoisoned().confirmed;
         if let Some((_, at)) = confirmed.as_mut().filter(|(it, _)| it.node == leader.node) {
             *at = Instant::now();
@@ -450,7 +453,7 @@ impl Locator {
     }
 
     /// Returns the node that was the leader last, without a request.
-    pub(super) fn last_leader(&self) -> Option<Replica> {
+    pub(super) fn last_leader(&self) -> Option<ReplicaClient> {
         let state = self.state.lock().unpoisoned();
         Some(self.node(&state.leader.as_ref()?.node, AT_ONCE))
     }

@@ -6,7 +6,7 @@ use futures_util::{FutureExt as _, Stream};
 
 use super::error::StoreError;
 use super::event::Event;
-use super::exesdb::Replica;
+use super::exesdb::ReplicaClient;
 use super::reading::Reading;
 use super::store::Store;
 
@@ -153,7 +153,7 @@ async fn read_page(
     left: Option<Range<u64>>,
 ) -> Result<(Vec<Event>, Range<u64>), StoreError> {
     let (locator, stream, left) = (&store.shared.locator, &stream, &left);
-    let read = |leader: Replica| async move {
+    let read = |leader: ReplicaClient| async move {
         let page = async {
             let left = match left {
                 Some(left) => left.clone(),

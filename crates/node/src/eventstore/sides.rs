@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::health::Health;
-use super::known::Survey;
+use super::known::StoreViews;
 use crate::NodeName;
 use crate::cluster::exesdb::store::{Side, listed};
 
@@ -23,7 +23,11 @@ pub(super) enum OtherSide {
 impl OtherSide {
     /// Returns why an export may lack events, or `None` if it is complete. `survey` was taken after
     /// the export, and `health` is its result. `used` is the exported side in the previous survey.
-    pub(super) fn find(used: Option<&Side>, survey: &Survey, health: &Health) -> Option<OtherSide> {
+    pub(super) fn find(
+        used: Option<&Side>,
+        survey: &StoreViews,
+        health: &Health,
+    ) -> Option<OtherSide> {
         let leader = used.and_then(|side| side.leader.as_ref());
         let has_leader = |side: &&Side| leader.is_some_and(|node| side.nodes.contains(node));
         let was_used = |node: &NodeName| used.is_none_or(|side| side.members.contains(node));
@@ -91,7 +95,7 @@ impl fmt::Display for OtherSide {
 mod tests {
     use super::OtherSide::{Silent, Split, Starting, Unknown};
     use super::*;
-    use crate::cluster::exesdb::store::{Replica, View};
+    use crate::cluster::exesdb::store::{ReplicaState, View};
 
     fn node(letter: char) -> NodeName {
         format!("{letter}@h").parse().unwrap()
@@ -100,14 +104,14 @@ mod tests {
     /// `a:abc:b` says that a names the members a, b and c, and the leader b. `0` says that it has
     /// no streams, `?` that it did not count them, and `*` that it has just started. `a` is listed
     /// and does not answer, and `a-` is known only from an earlier survey.
-    fn survey(words: &str) -> Survey {
-        let mut survey = Survey::default();
+    fn survey(words: &str) -> StoreViews {
+        let mut survey = StoreViews::default();
         for word in words.split_whitespace() {
             let own = node(word.chars().next().unwrap());
             match Vec::from_iter(word.trim_end_matches(['0', '?', '*']).split(':'))[..] {
                 [_, members, leader] => {
                     let view = View {
-                        replica: Replica::Running {
+                        replica: ReplicaState::Running {
                             leader: leader.chars().next().map(node),
                             members: members.chars().map(node).collect(),
                         },

@@ -8,7 +8,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::error::StoreError;
-use super::exesdb::Replica;
+use super::exesdb::ReplicaClient;
 use super::health::Health;
 use super::link::Link;
 use super::locator::{Locator, PAUSE, discover};
@@ -210,7 +210,7 @@ impl Store {
     }
 
     /// Returns the confirmed leader. A request to it may take half of the time limit, which leaves time to find out what happened.
-    pub(super) async fn leader(&self) -> Result<Replica, StoreError> {
+    pub(super) async fn leader(&self) -> Result<ReplicaClient, StoreError> {
         let (locator, limit) = (&self.shared.locator, self.timeout / 2);
         if self.is_polling {
             locator.link.runtime().wait_before_login().await;
@@ -226,7 +226,7 @@ impl Store {
     /// Repeats a request to the leader until it succeeds or the time is up.
     pub(super) async fn on_leader<T, F>(
         &self,
-        request: impl Fn(Replica) -> F,
+        request: impl Fn(ReplicaClient) -> F,
     ) -> Result<T, StoreError>
     where
         F: Future<Output = Result<T, StoreError>>,
@@ -239,7 +239,7 @@ impl Store {
     /// The request must only read what is known to be committed.
     pub(super) async fn on_recent_leader<T, F>(
         &self,
-        request: impl Fn(Replica) -> F,
+        request: impl Fn(ReplicaClient) -> F,
     ) -> Result<T, StoreError>
     where
         F: Future<Output = Result<T, StoreError>>,

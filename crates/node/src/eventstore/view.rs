@@ -3,7 +3,7 @@
 use serde::Deserialize;
 
 use super::error::StoreError;
-use super::exesdb::{AT_ONCE, Replica};
+use super::exesdb::{AT_ONCE, ReplicaClient};
 use crate::NodeName;
 use crate::cluster::exesdb::store::logs::{Log, LogWatch};
 use crate::cluster::exesdb::store::workers::{Wait, WorkerWatch};
@@ -100,7 +100,7 @@ impl Answer {
     }
 }
 
-impl Replica {
+impl ReplicaClient {
     /// Returns what the node says about the store and about itself.
     pub(super) async fn view(&self) -> Result<Answer, StoreError> {
         let functions = OPENING.iter().chain(WRITING);

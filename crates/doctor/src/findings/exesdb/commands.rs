@@ -198,13 +198,13 @@ pub(super) const RESTART_DIRECTORY: &str = "before-restart";
 /// The commands that keep the events of one store across restarts.
 pub(super) struct Backup {
     pub(super) export: String,
-    pub(super) compare: String,
+    pub(super) restore: String,
+    /// The command for the files of [`Backup::export_replica`].
     pub(super) import: String,
 }
 
 impl Backup {
-    /// Returns a command that exports only the replica on `node`, also without a leader. The
-    /// comparison and the import of [`Backup::of`] read its file, too.
+    /// Returns a command that exports only the replica on `node`, also without a leader.
     pub(super) fn export_replica(store: &str, node: &NodeName) -> String {
         let file = quoted(&format!("{}-{node}", Backup::path(store)));
         events("export", &file, store, node) + " --replica --allow-incomplete"
@@ -215,14 +215,13 @@ impl Backup {
         format!("{RESTART_DIRECTORY}/{name}.events")
     }
 
-    /// Returns the commands for `store`, which runs on `node`. The comparison and the import also
-    /// read the older exports that `--force` has kept under another name.
+    /// Returns the commands for `store`, which runs on `node`.
     pub(super) fn of(store: &str, node: &NodeName) -> Backup {
         let file = quoted(&Backup::path(store));
         let files = format!("{file}*");
         Backup {
             export: events("export", &file, store, node),
-            compare: events("compare", &files, store, node),
+            restore: events("restore", &file, store, node),
             import: events("import", &files, store, node) + " --keep-both",
         }
     }

@@ -3,8 +3,8 @@
 //! Such a node acknowledges appends to an empty store, which it then deletes. A survivor may also
 //! give up its own store for that empty one. So the steps are those of a restart, with two
 //! differences: the exports work without a quorum, and the nodes are fixed once more before the
-//! writers return, which can otherwise erase the store. Section 6 of `docs/EXESDB.md` has the same
-//! in its row for a crashed member.
+//! writers return, which can otherwise erase the store. `docs/guides/operate-exesdb.md` has the same
+//! for a crashed member.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,8 +25,8 @@ use crate::survey::{Examined, Services};
 const REASON: &str = "An ExESDB node loses appends while it joins its store, ";
 
 /// The words that follow [`REASON`] if the report cannot print the steps itself.
-const BY_THE_MANUAL: &str = "so stop the writes before you start one, as section 6 of \
-    docs/EXESDB.md says for a crashed member";
+const BY_THE_MANUAL: &str = "so stop the writes before you start one, and wait 35 s if no member \
+    runs, as docs/guides/operate-exesdb.md says for a crashed member";
 
 /// Adds the advice to each remedy in `found` that lets a node join which may hold an ExESDB store.
 /// Call it only if the cluster runs ExESDB, and after `restarts::add_advice`. The replicas `lone`
@@ -98,9 +98,10 @@ fn procedure(
     services: &BTreeMap<NodeName, Services>,
 ) -> Vec<Steps> {
     let (judgements, stores) = (judgements(all, services), members::of_stores(all, services));
+    let is_whole = |store: &str| judgements.get(store).is_some_and(can_be_exported);
     let mut export = restarts::new_directory();
     for Source { store, node, .. } in sources {
-        let commands = match judgements.get(store).is_some_and(can_be_exported) {
+        let commands = match is_whole(store) {
             true => vec![Backup::of(store, node).export],
             false => {
                 let running = stores.get(store).into_iter();
@@ -124,7 +125,8 @@ fn procedure(
          finding's command instead; then run the doctor again, and use any new command that it \
          prints. Wait until "
     )) + wait.text(
-        ". If that fails, keep the writes off, run the doctor, and take only step 4 of its report",
+        ". If that fails, keep the writes off, and follow the doctor, also into a rescue. If it \
+         prints these steps again, take only step 4",
     );
     // Fix the nodes again even if all running ones have the fix, because the new one may lack it.
     let again = nodes()
@@ -135,7 +137,7 @@ fn procedure(
         restarts::stop_writes(),
         export.text(". Go on only after success"),
         start,
-        Steps::sentences(again.chain([restarts::finish(sources)])),
+        Steps::sentences(again.chain([restarts::finish(sources, is_whole, all, services)])),
     ]
 }
 
@@ -180,11 +182,11 @@ mod tests {
                 "events export before-restart/s.events --store s --node a@h",
                 "validate a@h --replicas 3 --wait 120",
                 &fix_command(&"a@h".parse().unwrap()).replace("beamlink ", ""),
-                "events compare before-restart/s.events* --store s --node a@h",
-                "events import before-restart/s.events* --store s --node a@h --keep-both",
+                "events restore before-restart/s.events --store s --node a@h",
             ];
             assert_eq!(commands("a:abc:a b:abc:a", code, "c@h"), expected, "{code}");
-            assert!(code.explanation().contains("stop the writes"), "{code}");
+            let first = "To do: with ExESDB, stop the writes first";
+            assert!(code.explanation().contains(first), "{code}");
         }
     }
 
@@ -198,6 +200,8 @@ mod tests {
         };
         let commands = commands("a:abcd:a b:abcd:a", Code::NoQuorum, "c@h");
         assert_eq!(commands[..2], ["a@h", "b@h"].map(export));
+        let import = "events import before-restart/s.events* --store s --node a@h --keep-both";
+        assert_eq!(commands.last().unwrap(), import);
     }
 
     #[test]

@@ -2,7 +2,7 @@
 //!
 //! These remedies change a setting that takes effect only at the node's next start. A node deletes
 //! its replica when it stops, so a restart can erase the store. A node that boots also acknowledges
-//! appends, and then deletes them. Section 6 of `docs/EXESDB.md` has the same steps.
+//! appends, and then deletes them. `docs/guides/operate-exesdb.md` has the same steps.
 
 use std::collections::BTreeMap;
 
@@ -112,7 +112,7 @@ fn advice(
     let (advice, procedure) = match obstacle(found, &stores, services) {
         Some(obstacle) => (obstacle, Vec::new()),
         None if sources.is_empty() => (
-            passive("so restart one only as section 6 of docs/EXESDB.md says"),
+            passive("so restart one only as docs/guides/operate-exesdb.md says"),
             Vec::new(),
         ),
         None => (
@@ -190,13 +190,14 @@ fn procedure(
     let wait = members::wait(sources.iter().map(|source| source.node), all, services);
     let restart = passive(format!(
         "{begin} one node at a time, with `{FIX}`. After each, wait until "
-    )) + wait.text(". For a new cookie or gossip secret, see the table in section 6");
+    )) + wait
+        .text(". For a new cookie or gossip secret, see section 6 of docs/EXESDB.md");
     vec![
         fix(all, services),
         stop_writes(),
         export.text(". Go on only after success"),
         restart,
-        finish(sources),
+        finish(sources, |_| true, all, services),
     ]
 }
 
@@ -224,14 +225,25 @@ pub(super) fn new_directory() -> Steps {
     ))
 }
 
-/// Returns step 5.
-pub(super) fn finish(sources: &[Source<'_>]) -> Steps {
-    let compare = sources.iter().map(|source| {
+/// Returns step 5. `is_whole` says whether step 3 has exported a store, and not its replicas. Those
+/// are only imported, because a replica that lags must not win the name of a stream.
+pub(super) fn finish(
+    sources: &[Source<'_>],
+    is_whole: impl Fn(&str) -> bool,
+    all: &[Examined],
+    services: &BTreeMap<NodeName, Services>,
+) -> Steps {
+    let stores = members::of_stores(all, services);
+    let commands = sources.iter().map(|source| {
         let backup = Backup::of(source.store, source.node);
-        let run = passive("Run ").command(backup.compare);
-        run.text(", and if that fails, ").command(backup.import)
+        let members = stores.get(source.store).map(|members| members.all.len());
+        passive("Run ").command(match (is_whole(source.store), members) {
+            (true, Some(1)) => backup.restore + " --alone",
+            (true, _) => backup.restore,
+            (false, _) => backup.import,
+        })
     });
-    Steps::sentences(compare).text(". Then start the writes, and move the directory away")
+    Steps::sentences(commands).text(". Then start the writes, and move the directory away")
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use super::rescue::Rescue;
 use super::stalls::{has_writing_majority, is_stalled, with_stalls};
 use super::{cluster_monitor, commands, erased, members, version};
 use crate::NodeName;
-use crate::cluster::exesdb::store::{Judgement, Replica, Side, StoreFault, View, listed};
+use crate::cluster::exesdb::store::{Judgement, ReplicaState, Side, StoreFault, View, listed};
 use crate::cluster::exesdb::{LocalReplica, Replicas};
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
@@ -71,13 +71,13 @@ fn views(
     };
     for node in all.iter().filter(|node| node.facts.is_some()) {
         let replica = match node.replicas().find(|store| store.id == id) {
-            Some(own) if is_cut_off(&node.node, own) => Replica::Unknown,
-            Some(own) => Replica::Running {
+            Some(own) if is_cut_off(&node.node, own) => ReplicaState::Unknown,
+            Some(own) => ReplicaState::Running {
                 leader: own.leader.clone(),
                 members: own.members.iter().flatten().cloned().collect(),
             },
-            None if withheld_stores(node) => Replica::Unknown,
-            None => Replica::Stopped,
+            None if withheld_stores(node) => ReplicaState::Unknown,
+            None => ReplicaState::Stopped,
         };
         let services = services.get(&node.node);
         let own = services.and_then(|it| it.replicas.get(id));

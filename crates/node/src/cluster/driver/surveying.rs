@@ -4,7 +4,7 @@ use tokio::time::sleep;
 
 use super::{Driver, Outcome};
 use crate::cluster::Event;
-use crate::cluster::libraries::{self, Library, Survey, Warning};
+use crate::cluster::libraries::{self, Library, PeerLibraries, Warning};
 use crate::runtime::PeerInfo;
 use crate::{NodeName, log, task};
 
@@ -34,7 +34,7 @@ impl Driver {
     }
 
     /// Passes on what `peer` runs, and reads its signs if this node only warns of libraries.
-    pub(super) fn surveyed(&mut self, peer: PeerInfo, survey: Survey) {
+    pub(super) fn surveyed(&mut self, peer: PeerInfo, survey: PeerLibraries) {
         let (own, node) = (self.runtime.name().clone(), &peer.name);
         // A peer is robust, which allows quick reconnections, only if it runs neither ExESDB nor
         // Swarm. Swarm counts because a guest must not connect while Swarm is starting.

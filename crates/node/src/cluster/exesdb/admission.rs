@@ -283,7 +283,7 @@ impl ExEsdb {
 }
 
 /// Returns `peer` and the nodes that it lists, sorted.
-async fn cluster(runtime: &Runtime, peer: &NodeName) -> Result<Vec<NodeName>, RpcError> {
+pub(super) async fn cluster(runtime: &Runtime, peer: &NodeName) -> Result<Vec<NodeName>, RpcError> {
     // `all_in` skips names that are not valid for us, so that one such name does not keep us from
     // asking the other nodes.
     let mut nodes = NodeName::all_in(&call(runtime, peer, ("erlang", "nodes"), vec![]).await?);

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::Deserialize;
 
-use super::store::{Replica, STARTING, View};
+use super::store::{ReplicaState, STARTING, View};
 use crate::NodeName;
 use crate::otp::erpc::Script;
 use crate::term::{Atom, Term};
@@ -70,13 +70,13 @@ impl Replicas {
     pub fn view(&self, id: &str) -> View {
         let Some(own) = self.get(id) else {
             return View {
-                replica: Replica::Stopped,
+                replica: ReplicaState::Stopped,
                 is_starting: Some(self.uptime < STARTING.as_secs()),
                 ..View::UNKNOWN
             };
         };
         View {
-            replica: Replica::Running {
+            replica: ReplicaState::Running {
                 leader: own.leader.clone(),
                 members: own.members.clone(),
             },

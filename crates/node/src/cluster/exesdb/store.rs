@@ -24,7 +24,7 @@ pub const STARTING: Duration = Duration::from_secs(30);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct View {
     /// The node's copy of the store.
-    pub replica: Replica,
+    pub replica: ReplicaState,
     /// Whether the node has a gateway worker for the store; `None` if that is unknown.
     pub has_worker: Option<bool>,
     /// Whether the node has run for less than [`STARTING`], or has not tried yet to join the store
@@ -40,7 +40,7 @@ pub struct View {
 impl View {
     /// The view of a node that runs, and has not told us anything.
     pub const UNKNOWN: View = View {
-        replica: Replica::Unknown,
+        replica: ReplicaState::Unknown,
         has_worker: None,
         is_starting: None,
         may_join: false,
@@ -54,7 +54,7 @@ impl View {
 
 /// The state of a node's copy of a store.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Replica {
+pub enum ReplicaState {
     /// The node runs the store.
     Running {
         /// The leader that it names, which may be down.
@@ -175,7 +175,7 @@ impl Judgement {
             faults.extend(views.faults_of(first, &starting));
         }
         let misleading = views.0.iter().filter(|(_, view)| {
-            view.has_worker == Some(true) && view.replica == Replica::Stopped && !view.is_new()
+            view.has_worker == Some(true) && view.replica == ReplicaState::Stopped && !view.is_new()
         });
         faults.extend(misleading.map(|(node, _)| StoreFault::WorkerWithoutStore(node.clone())));
         Judgement {
@@ -204,21 +204,21 @@ impl Judgement {
 struct Views<'a>(&'a BTreeMap<NodeName, View>);
 
 impl<'a> Views<'a> {
-    fn replica(self, node: &NodeName) -> Option<&'a Replica> {
+    fn replica(self, node: &NodeName) -> Option<&'a ReplicaState> {
         Some(&self.0.get(node)?.replica)
     }
 
     /// Returns the members that `node` names, or `None` if it does not run the store.
     fn members(self, node: &NodeName) -> Option<&'a BTreeSet<NodeName>> {
         match self.replica(node)? {
-            Replica::Running { members, .. } => Some(members),
+            ReplicaState::Running { members, .. } => Some(members),
             _ => None,
         }
     }
 
     fn leader(self, node: &NodeName) -> Option<&'a NodeName> {
         match self.replica(node)? {
-            Replica::Running { leader, .. } => leader.as_ref(),
+            ReplicaState::Running { leader, .. } => leader.as_ref(),
             _ => None,
         }
     }
@@ -248,7 +248,7 @@ impl<'a> Views<'a> {
         let members: BTreeSet<&NodeName> = named.chain(nodes.iter().copied()).collect();
         let leads = |leader: &&NodeName| {
             let follows = |member: &NodeName| match self.replica(member) {
-                Some(Replica::Unknown) => true,
+                Some(ReplicaState::Unknown) => true,
                 _ => nodes.contains(member) && self.leader(member) == Some(leader),
             };
             let followers = members.iter().filter(|member| follows(member));
@@ -267,15 +267,15 @@ impl<'a> Views<'a> {
     /// store that has events, joining would delete them, so it counts as a side of a split instead.
     fn starting(self, sides: &[Side]) -> Vec<NodeName> {
         let is_pending = |node: &NodeName, view: &View| match &view.replica {
-            Replica::Running { members, leader } => {
+            ReplicaState::Running { members, leader } => {
                 let has_own_events = view.has_events && leader.as_ref() == Some(node);
                 sides.len() > 1 && members.iter().eq([node]) && !has_own_events
             }
-            Replica::Stopped => {
+            ReplicaState::Stopped => {
                 view.has_worker == Some(true)
                     || sides.iter().any(|side| side.members.contains(node))
             }
-            Replica::Unknown => false,
+            ReplicaState::Unknown => false,
         };
         let starting = self.0.iter().filter(|(node, view)| {
             // A new node that is the only one with the store counts as starting, too, because it
@@ -313,7 +313,7 @@ impl<'a> Views<'a> {
         let is_absent = |member: &&NodeName| {
             !side.nodes.contains(member)
                 && !starting.contains(member)
-                && self.replica(member) != Some(&Replica::Unknown)
+                && self.replica(member) != Some(&ReplicaState::Unknown)
         };
         let absent: Vec<NodeName> = side.members.iter().filter(is_absent).cloned().collect();
         let members = side.members.len();
@@ -324,7 +324,9 @@ impl<'a> Views<'a> {
         }
         let absence = |member: NodeName| match self.0.get(&member) {
             None => Some(StoreFault::MemberDown(member)),
-            Some(view) if view.replica == Replica::Stopped && view.has_worker != Some(true) => {
+            Some(view)
+                if view.replica == ReplicaState::Stopped && view.has_worker != Some(true) =>
+            {
                 Some(StoreFault::Stopped(member))
             }
             // Report nothing here for a member that has a worker without a store, or belongs to

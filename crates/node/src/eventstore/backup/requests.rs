@@ -10,7 +10,7 @@ use super::error::BackupError;
 use super::format::{Key, Record, integer};
 use super::paths::{self, Swap, path};
 use crate::eventstore::error::StoreError;
-use crate::eventstore::exesdb::Replica;
+use crate::eventstore::exesdb::ReplicaClient;
 use crate::eventstore::fetch::{Limit, excess};
 use crate::eventstore::link::{millis, tagged};
 use crate::eventstore::records::utf8;
@@ -87,7 +87,7 @@ pub(super) trait Records {
     async fn compact(&self);
 }
 
-pub(super) async fn list(leader: Replica) -> Result<Listing, StoreError> {
+pub(super) async fn list(leader: ReplicaClient) -> Result<Listing, StoreError> {
     type Listed = ((Vec<Term>, Term, Vec<(Term, u64)>), u64, i64);
     let key = |entry: &Term| {
         let [_, source, stream, version] = entry.as_list()? else {
@@ -132,7 +132,10 @@ pub(super) async fn list(leader: Replica) -> Result<Listing, StoreError> {
 }
 
 /// Returns the values of the first keys: at least one, and as many as fit into a page.
-pub(super) async fn fetch(leader: Replica, keys: &[Key]) -> Result<Vec<Option<Term>>, StoreError> {
+pub(super) async fn fetch(
+    leader: ReplicaClient,
+    keys: &[Key],
+) -> Result<Vec<Option<Term>>, StoreError> {
     let paths = keys.iter().map(path);
     let answers = leader
         .fetch(paths.collect(), || keys[0].to_string())
@@ -211,7 +214,7 @@ impl Records for Store {
     async fn revisions(&self, keys: &[Key]) -> Result<Vec<u64>, StoreError> {
         let script = Script::new(include_bytes!("revisions.etf"));
         let script = &script.bind("Paths", Term::list(keys.iter().map(path)));
-        let request = |leader: Replica| async move { leader.evaluate(script.clone()).await };
+        let request = |leader: ReplicaClient| async move { leader.evaluate(script.clone()).await };
         self.on_leader(request).await
     }
 

@@ -56,13 +56,9 @@ fn the_steps_are_the_same_for_any_number_of_members() {
             commands(restart),
             [format!("validate a@h --replicas {size} --wait 120")]
         );
-        assert_eq!(
-            commands(finish),
-            [
-                "events compare before-restart/s.events* --store s --node a@h",
-                "events import before-restart/s.events* --store s --node a@h --keep-both"
-            ]
-        );
+        let restore = "events restore before-restart/s.events --store s --node a@h";
+        let alone = if size == 1 { " --alone" } else { "" };
+        assert_eq!(commands(finish), [format!("{restore}{alone}")]);
     }
 }
 

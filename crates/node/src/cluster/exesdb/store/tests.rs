@@ -16,9 +16,9 @@ fn views(words: &str) -> BTreeMap<NodeName, View> {
             .split(':')
             .collect();
         let replica = match parts[1] {
-            "-" => Replica::Stopped,
-            "?" => Replica::Unknown,
-            members => Replica::Running {
+            "-" => ReplicaState::Stopped,
+            "?" => ReplicaState::Unknown,
+            members => ReplicaState::Running {
                 leader: parts[2].chars().next().map(node),
                 members: members.chars().map(node).collect(),
             },

@@ -16,7 +16,7 @@ use crate::eventstore::backup::format::{Key, is_name};
 use crate::eventstore::backup::requests::{self, Listing};
 use crate::eventstore::backup::table::detached;
 use crate::eventstore::error::StoreError;
-use crate::eventstore::exesdb::{AT_ONCE, Replica};
+use crate::eventstore::exesdb::{AT_ONCE, ReplicaClient};
 use crate::eventstore::link::millis;
 use crate::eventstore::records::as_map;
 use crate::eventstore::store::Store;
@@ -83,7 +83,7 @@ pub(super) trait Leader {
 /// The leader of a real store. Its methods block.
 pub(super) struct StoreLeader {
     store: Store,
-    confirmed: Option<Replica>,
+    confirmed: Option<ReplicaClient>,
     pushed: Arc<Mutex<Pushed>>,
     /// Tells the [`Listener`] whether to collect pushes. It closes when the listener is dropped.
     listens: watch::Sender<bool>,
@@ -141,7 +141,10 @@ impl StoreLeader {
     }
 
     /// Sends a request to the confirmed leader, and gives up if the store elects another one.
-    fn ask<T: Send + 'static, F>(&self, request: impl FnOnce(Replica) -> F) -> Result<T, StoreError>
+    fn ask<T: Send + 'static, F>(
+        &self,
+        request: impl FnOnce(ReplicaClient) -> F,
+    ) -> Result<T, StoreError>
     where
         F: Future<Output = Result<T, StoreError>> + Send + 'static,
     {
@@ -183,7 +186,7 @@ impl Leader for StoreLeader {
         let script = script.bind("First", first).bind("Last", last);
         let script = script.bind("Most", MOST_ENTRIES);
         let request =
-            |leader: Replica| async move { leader.evaluate_first::<Vec<Term>>(script).await };
+            |leader: ReplicaClient| async move { leader.evaluate_first::<Vec<Term>>(script).await };
         let Ok(entries) = self.ask(request) else {
             return Logged::default();
         };
@@ -201,7 +204,7 @@ impl Leader for StoreLeader {
 /// Returns the leader, also if it is alone in its store while other members are missed. The client
 /// refuses such a node. The backup follows it, because it acknowledges Elixir's appends, and
 /// deletes them when it meets another node.
-async fn confirmed_leader(store: &Store) -> Result<Replica, StoreError> {
+async fn confirmed_leader(store: &Store) -> Result<ReplicaClient, StoreError> {
     let (locator, limit) = (&store.shared.locator, store.timeout / 2);
     if let Err(StoreError::Alone { node, .. }) = locator.last_health().led_by()
         && let Some(lone) = locator.replica(&node, limit)
@@ -213,7 +216,7 @@ async fn confirmed_leader(store: &Store) -> Result<Replica, StoreError> {
 }
 
 /// Reads a counter of ra, which sends no message to its server.
-async fn last_applied(leader: &Replica) -> Result<Option<i64>, StoreError> {
+async fn last_applied(leader: &ReplicaClient) -> Result<Option<i64>, StoreError> {
     let (node, function) = (&leader.node, ("ra", "key_metrics"));
     let server =
         to_term(&(&leader.store, node)).map_err(|error| StoreError::failed(node, error))?;
@@ -241,7 +244,7 @@ impl Listener {
 
 /// Adds the pushes of the next [`COLLECTION`] to `pushed`. It ignores errors, because the next
 /// listing finds the same events.
-async fn collect(leader: Replica, pushed: Arc<Mutex<Pushed>>) {
+async fn collect(leader: ReplicaClient, pushed: Arc<Mutex<Pushed>>) {
     let topic = format!("{}:$all", leader.store.as_str());
     let script = Script::new(include_bytes!("pushes.etf")).bind("Topic", topic);
     let script = script.bind("Wait", millis(COLLECTION));
