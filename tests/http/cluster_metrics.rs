@@ -257,9 +257,12 @@ fn erased_store(ground: &mut OpenStore) {
         );
     }
     guest.expect(&["cluster_examined 1"], &["store-erased", "unexamined"]);
-    for stream in streams {
-        let copy = format!(r#"[:streams, "{stream}.conflict-3"]"#);
-        ground.ask(node, &format!(":ok = :khepri.delete(:reg_gh, {copy})"));
+    for (stream, copy) in streams.iter().zip(&copies) {
+        let other = format!("%{{elem(:persistent_term.get(:old_{stream}), 1) | created_epoch: 1}}");
+        ground.ask(
+            node,
+            &format!(":ok = :khepri.put(:reg_gh, {copy}, {other})"),
+        );
     }
     guest.expect(&[ERASED], &[]);
     events(ground, "restore saved --replace");
