@@ -1,5 +1,21 @@
 //! What an inspection finds.
 
+// To add a finding (`docs/ARCHITECTURE.md` has the overview):
+//
+// 1. If it needs a figure that the probe lacks, add it to the map of `TakeSample` in
+//    `src/probe/script/sample.erl`, and a field to `Sample` in `src/probe/sample.rs`. Run
+//    `./scripts/parse-erlang.escript`. The scripts get variables such as `Most` and `Owner` from
+//    their caller, and must not use these names for other values.
+// 2. Add a variant to `Problem` below; `beamlink explain` prints its comment. Return the variant
+//    from a function in `src/probe/diagnose/`. Make each threshold a constant, with a comment that
+//    gives its reason.
+// 3. Run `cargo check`. The compiler names the places that must handle the variant: `gravity` and
+//    `likeness` in `src/probe/rank.rs`, and then `titles.rs` and `words.rs` in `src/cli/inspect/`.
+//    `words.rs` calls one function for the text of each variant. If the probe's data can show that
+//    one problem causes the other, add that case to `is_cause`.
+// 4. Add a test to `src/probe/diagnose/tests/`, and an incident to
+//    `elixir_fixture/lib/fixture/incident.ex` with its row in `tests/visit/incidents.rs`.
+
 use serde::{Deserialize, Serialize};
 
 use super::account::{Backlog, Errors, Gap, Kind, Queue, Usage};

@@ -1,5 +1,28 @@
 //! The table of all findings. Each is detected in one file of `findings/`: search there for its name in this enum.
 
+// To add a finding:
+//
+// 1. Add a row to the table `codes!`, before the findings that it can cause. `explain` and
+//    docs/TROUBLESHOOTING.md are generated from it.
+// 2. If it needs an answer that nodes are not asked for yet, add a field to `Facts` in
+//    `survey/facts.rs`, and ask for it in `questions.rs` beside that file.
+// 3. Detect it in one file of `findings/`, from the answers of all nodes and without I/O.
+//    `majority.rs` finds the nodes that differ from most others. A new file must be called by
+//    `findings` in `mod.rs`.
+// 4. Add a unit test. If real nodes can be given the fault, also add it to `tests/doctor/`, which
+//    starts five. The finding must not appear in the healthy set-ups of `catalogue::`. Its remedy
+//    must follow these rules:
+//    - It names each possible cause, the most likely first. It does not advise a setting that the
+//      doctor has seen to be in place.
+//    - If it can merge two clusters, `findings/doubt.rs` must begin the remedy with a warning.
+//    - It must not restart an ExESDB node. Put a command for ExESDB into
+//      `findings/exesdb/commands.rs`, and run it in `tests/eventstore/remedies.rs`. Elixir of more
+//      than two statements belongs in a template in `commands/`.
+//    - Each step says what it does to a node: `passive`, `connects`, `joins` or `restarts`, from
+//      `remedy.rs`. That decides on the precautions beside ExESDB.
+// 5. Run `cargo run -- explain --all > docs/TROUBLESHOOTING.md`, `cargo test -p beamlink-doctor`
+//    and `cargo test --test integration doctor:: -- --include-ignored`.
+
 use std::fmt;
 use std::sync::LazyLock;
 

@@ -11,18 +11,16 @@ const JOINING: &str =
 /// Returns the text of `docs/TROUBLESHOOTING.md`: the explanations of all codes.
 pub fn troubleshooting() -> String {
     let mut text = "# Why does my cluster not form?\n\n\
-        `beamlink doctor [NODE…]` reports these findings, the likeliest cause first, and\n\
-        `beamlink explain CODE` shows one. `beamlink explain --all` generates this page.\n\n\
+        `beamlink doctor [NODE…]` reports these findings, the likeliest cause first.\n\
+        `beamlink explain` lists them, and `beamlink explain CODE` shows one.\n\
+        `beamlink explain --all` generates this page.\n\n\
         **An ExESDB node deletes its replica when it stops.** Before you restart one, read\n\
         [the guide](guides/operate-exesdb.md#restart). If it is alone in its store, it also does\n\
         so when it meets another node, so [save its events](BACKUP.md#a-node-that-is-alone)\n\
-        before you follow any remedy.\n\n"
+        before you follow any remedy.\n"
         .to_owned();
     for code in Code::ALL {
         // Ignore the result, because writing to a `String` cannot fail.
-        let _ = writeln!(text, "- [`{code}`](#{code}): {}", code.title());
-    }
-    for code in Code::ALL {
         let _ = write!(
             text,
             "\n## {code}\n\n**{}.** {}",
@@ -36,8 +34,8 @@ pub fn troubleshooting() -> String {
 /// The width of the page, in characters.
 const WIDTH: usize = 100;
 
-/// Wraps a paragraph or a list item at `WIDTH`. The page has no code blocks or tables, and its
-/// headings are short.
+/// Wraps a paragraph at `WIDTH`. The page has no lists, code blocks or tables, and its headings
+/// are short.
 fn wrapped(paragraph: &str) -> String {
     // First split the paragraph into pieces between which a line may break. A code span stays in
     // one piece. A word that Markdown might read as the start of a block, such as `-`, stays with
@@ -52,8 +50,6 @@ fn wrapped(paragraph: &str) -> String {
             _ => pieces.push(word.to_owned()),
         }
     }
-    let is_item = paragraph.starts_with("- ");
-    let indent = if is_item { "  " } else { "" };
     let mut lines: Vec<String> = Vec::new();
     for piece in pieces {
         match lines.last_mut() {
@@ -61,8 +57,7 @@ fn wrapped(paragraph: &str) -> String {
                 line.push(' ');
                 line.push_str(&piece);
             }
-            Some(_) => lines.push(format!("{indent}{piece}")),
-            None => lines.push(piece),
+            _ => lines.push(piece),
         }
     }
     lines.join("\n")
@@ -83,7 +78,6 @@ mod tests {
     fn lines_break_outside_code_spans_and_not_before_markers() {
         let long = "x".repeat(WIDTH - 2);
         assert_eq!(wrapped(&format!("{long} a b")), format!("{long} a\nb"));
-        assert_eq!(wrapped(&format!("- {long} a")), format!("- {long}\n  a"));
         for rest in ["` a `", "a - b", "a 6. b"] {
             let text = format!("{long} {rest}");
             assert_eq!(wrapped(&text), format!("{long}\n{rest}"));

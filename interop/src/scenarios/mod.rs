@@ -1,5 +1,14 @@
 //! All scenarios, by theme. In none of them may a guest harm the cluster.
 
+// To add a scenario:
+//
+// 1. Add a `Scenario` to a file of `interop/src/scenarios/`: a name, the number of real nodes, and
+//    the steps. `Step` in `interop/src/scenario/mod.rs` lists the possible steps, and `standing`
+//    below returns those that start the nodes and beamlink.
+// 2. Run it as root: `SCENARIO="its name" ./scripts/conformance`. docs/CONFORMANCE.md says when it
+//    fails, and where its figures are.
+// 3. Name it in `SELECTED` in `tests/scenarios.rs` if `scripts/test --all` should run it each time.
+
 mod epmd;
 mod guest;
 mod join;

@@ -5,6 +5,17 @@
 //!
 //! Then the guest and a libcluster node join, and the same event happens to both. Each time, all
 //! members must list the guest at most 10 s later than that node.
+//!
+//! CI runs three clusters.
+//!
+//! ```sh
+//! cargo build --examples
+//! TEST_OTP=otp28 LIBCLUSTER_PATH=DIR \
+//!     cargo test --test integration generated::many -- --ignored --nocapture
+//! ```
+//!
+//! This runs 64 clusters, and needs root. `GENERATED_CLUSTERS=7,9` runs only the clusters with
+//! these numbers.
 
 mod case;
 mod cluster;

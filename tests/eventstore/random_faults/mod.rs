@@ -3,6 +3,19 @@
 //! what the clients were told.
 //!
 //! A seed fixes the faults and the requests, but not how they interleave.
+//!
+//! The faults are signals, a pause, a partition, crashes, a full disk and a restart. With the real
+//! ExESDB, all nodes are then lost, and the doctor's rescue must restore every event.
+//!
+//! CI makes a short run with the stand-in. With the real ExESDB each seed takes about six minutes.
+//! An even seed starts five nodes instead of three:
+//!
+//! ```sh
+//! FAULT_SEED=1,2 TEST_OTP=otp27 EX_ESDB_PATH=DIR \
+//!     cargo test --test integration no_event_is_lost_by -- --ignored --nocapture
+//! ```
+//!
+//! A failure prints its seed and its history, and `FAULT_HISTORY=1` prints the history of each run.
 
 mod clients;
 mod cluster;

@@ -1,6 +1,19 @@
 //! The harm run: commands visit nodes that are already in trouble, several at once, and end in
 //! random ways. A twin that nobody visits shows what they have cost. `HARM_SEED` selects other
 //! commands and endings, and `--nocapture` prints the figures.
+//!
+//! On OTP 28 and 29, a node must also survive 1,000 inspections. A busy machine slows both nodes
+//! down. The twin measures by how much, and the test raises its time limits by the same factor.
+//!
+//! ```sh
+//! TEST_OTP=otp25,otp28 cargo test --test integration visit::harm:: -- \
+//!     --include-ignored --nocapture --test-threads 1
+//! ```
+//!
+//! It needs root. Each extreme takes about a minute per OTP release, and the 1,000 inspections add
+//! to that. To save time, the `long` tests of the extremes and of `visit::harm::endings` use only
+//! the first and the last release in `TEST_OTP`. To add an extreme, add a clause to `enter` in
+//! `Fixture.Extreme`, and its name to `harm_runs!`.
 
 mod collections;
 mod commands;

@@ -1,5 +1,18 @@
 //! Every setting, one row each: its flag, variables, key and default.
 
+// To add a setting of `join`:
+//
+// 1. Add a `Setting` here, and name it in the list `ALL` at the end of this file. `row.rs` explains
+//    its fields. The flag, its help, the environment variable and the TOML key are generated from
+//    the `Setting`.
+// 2. Add a field to `NodeSettings` in `node.rs` beside it, or to `Settings` in `src/cli/settings`
+//    if only the command needs it. Read it by `from.with_default` if the table has a default,
+//    otherwise by `from.optional`. Both take a function that parses the string; `resolve::parsed`
+//    is enough for types with `FromStr`.
+// 3. Use the field in `NodeSettings::builder`, or in `src/cli/join.rs`.
+// 4. Generate the table of `docs/CONFIGURATION.md`, as `CONTRIBUTING.md` says.
+// 5. Run `cargo test --bin beamlink settings`. It names each place that you forgot.
+
 use beamlink_wire::host;
 
 pub use super::row::{Setting, Shape};

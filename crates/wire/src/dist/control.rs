@@ -3,6 +3,15 @@
 //!
 //! The table in this file says what each message consists of. [`Control`], its readers and its writer are made from it.
 
+// To add a control message:
+//
+// 1. Add a row to the table below. The enum `Control`, its readers and its writer are generated
+//    from it.
+// 2. Run `cargo check`. The compiler names the two places that must handle the message.
+// 3. Add an example to `controls` in `crates/wire/src/dist/tests.rs`, and a row to section 3.4 of
+//    docs/PROTOCOL.md.
+// 4. Run `cargo test --lib dist`.
+
 mod altact_sig;
 mod element;
 mod spawn_reply;

@@ -122,7 +122,7 @@ fn procedure(
     };
     let start = passive(format!(
         "Start each node that is down with `{FIX}`, 3 s apart. If the node runs, use the \
-         finding's command instead; then run the doctor again, and use any new command that it \
+         finding's repair instead; then run the doctor again, and use any new command that it \
          prints. Wait until "
     )) + wait.text(
         ". If that fails, keep the writes off, and follow the doctor, also into a rescue. If it \

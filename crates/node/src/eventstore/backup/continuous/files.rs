@@ -143,7 +143,7 @@ impl StoreDirectory {
         let unmarked = &self.numbers(EVENTS)? - &self.numbers(LOST)?;
         let sizes = unmarked.into_iter().filter_map(|number| {
             let metadata = fs::symlink_metadata(self.file(number, EVENTS)).ok()?;
-            metadata.is_file().then(|| (metadata.len(), number))
+            metadata.is_file().then_some((metadata.len(), number))
         });
         // Skip a file that cannot be continued. It is then an older one, and the log names it.
         let mut largest_first = BTreeSet::from_iter(sizes).into_iter().rev();
