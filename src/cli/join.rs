@@ -78,7 +78,8 @@ async fn join(settings: Settings, flags: &Flags, exports: &mut Exports) -> Exit 
     let backup = tokio::select! {
         opened = open_backup(&settings) => match opened {
             Ok(backup) => backup.map(|backup| {
-                backup.with_command_flags(flags.for_command() + super::settings::cookie_for_command(flags))
+                let cookie = super::settings::cookie_for_command(flags);
+                backup.with_command_flags(flags.for_command() + cookie)
             }),
             Err(error) => return not_started(&error, Exit::NotStarted),
         },

@@ -98,8 +98,8 @@ impl Cluster {
         self.run("validate ex_esdb@node0 --replicas 3 --wait 120", 0);
     }
 
-    /// Checks that each saved event and each of `before` is stored once, that each stream of `named`
-    /// begins as it did, and that the backup misses nothing.
+    /// Checks that each saved event and each of `before` is stored once, that each stream of
+    /// `named` begins as it did, and that the backup misses nothing.
     fn check(&mut self, before: &Streams, named: &Streams) {
         let wanted = json!([0, 0]);
         wait_cluster(&self.network.hosts[GUEST], |page| {

@@ -61,9 +61,9 @@ enum Subcommand {
     Import(With<backup::Import>),
     /// Give an erased store its history back, from a continuous backup or exports
     ///
-    /// It protects the nodes, waits until the writes have stopped, and gives each stream its longest
-    /// history. Other events go to STREAM.conflict-N. If histories differ, it prints its plan and
-    /// exits with 17, unless you add --replace. Run it again after an interruption.
+    /// It protects the nodes, waits until the writes have stopped, and gives each stream its
+    /// longest history. Other events go to STREAM.conflict-N. If histories differ, it prints its
+    /// plan and exits with 17, unless you add --replace. Run it again after an interruption.
     Restore(Box<With<restore::Restore>>),
     /// Check that the store has all events and snapshots of these exports or backups
     ///

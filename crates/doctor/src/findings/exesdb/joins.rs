@@ -3,8 +3,8 @@
 //! Such a node acknowledges appends to an empty store, which it then deletes. A survivor may also
 //! give up its own store for that empty one. So the steps are those of a restart, with two
 //! differences: the exports work without a quorum, and the nodes are fixed once more before the
-//! writers return, which can otherwise erase the store. `docs/guides/operate-exesdb.md` has the same
-//! for a crashed member.
+//! writers return, which can otherwise erase the store. `docs/guides/operate-exesdb.md` has the
+//! same for a crashed member.
 
 use std::collections::{BTreeMap, BTreeSet};
 

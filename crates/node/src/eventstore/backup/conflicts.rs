@@ -130,8 +130,8 @@ impl Tally {
     }
 }
 
-/// Returns the versions of the events of `history` that `family` lacks, in ascending order. `own` is
-/// the stream of `family` that has the name of the history.
+/// Returns the versions of the events of `history` that `family` lacks, in ascending order. `own`
+/// is the stream of `family` that has the name of the history.
 ///
 /// An event that the history has twice must be there twice. An append with two equal events can
 /// give both the same time.

@@ -45,7 +45,8 @@ use restore::{SavedFile, Wait};
 use target::Target;
 
 impl Store {
-    /// Prepares an export, an import, a restore or a continuous backup of all streams and snapshots.
+    /// Prepares an export, an import, a restore or a continuous backup of all streams and
+    /// snapshots.
     pub fn backup(&self) -> Backup<'_> {
         Backup {
             store: self,
@@ -198,8 +199,9 @@ impl<'a> Backup<'a> {
     /// Lets [`Backup::import_file`] store the events that do not fit into the store's stream.
     ///
     /// The stream stays as it is. Each saved event that is neither there nor in one of its conflict
-    /// streams is appended to `STREAM.conflict-N`, with a new number. That includes the events which
-    /// a continuous backup has kept after they were overwritten. The input must be a regular file.
+    /// streams is appended to `STREAM.conflict-N`, with a new number. That includes the events
+    /// which a continuous backup has kept after they were overwritten. The input must be a regular
+    /// file.
     pub fn keep_both(self, keep_both: bool) -> Backup<'a> {
         Backup { keep_both, ..self }
     }

@@ -1,4 +1,5 @@
-//! Compares the events of an older file with the current one, by their fingerprints. It does no I/O.
+//! Compares the events of an older file with the current one, by their fingerprints. It does no
+//! I/O.
 
 use std::collections::BTreeSet;
 
@@ -10,8 +11,8 @@ use crate::eventstore::backup::table::Table;
 /// it keeps as a superseded one.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Comparison {
-    /// Whether one of its streams is shorter, or has another event in place of the older file's last
-    /// one. Both are signs of an erasure.
+    /// Whether one of its streams is shorter, or has another event in place of the older file's
+    /// last one. Both are signs of an erasure.
     pub(super) shows_loss: bool,
     /// The number of events that it lacks in such streams.
     pub(super) missing: u64,

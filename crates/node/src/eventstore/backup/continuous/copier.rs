@@ -192,8 +192,8 @@ impl Copier {
         differences.for_each(|key| self.rereads.add_suspect(key));
     }
 
-    /// Takes over an overwritten event of an older file. It is written once the event that is in its
-    /// place now has been read, because that must follow it in the file.
+    /// Takes over an overwritten event of an older file. It is written once the event that is in
+    /// its place now has been read, because that must follow it in the file.
     pub(super) fn carry(&mut self, record: &Record) {
         let (key, hash) = (&record.key, fingerprint(&record.key, &record.value));
         if let (Some(_), Ok(body)) = (self.table.event(key), record.encode()) {
@@ -264,8 +264,8 @@ impl Copier {
         now: Moment,
     ) -> Result<(), Failure> {
         let events = self.streams.iter().flat_map(|(stream, wanted)| {
-            // Begin with the last saved event. If a restore has replaced it, the next ones belong to
-            // another history.
+            // Begin with the last saved event. If a restore has replaced it, the next ones belong
+            // to another history.
             let saved = self.table.events(stream).len() as u64;
             let first = saved.saturating_sub((!self.checked.contains(stream)).into());
             let versions = first..wanted.length();

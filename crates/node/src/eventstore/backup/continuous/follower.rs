@@ -235,8 +235,9 @@ impl<D: Disk> Follower<D> {
         is_daily_new || has_changed && self.has_rested(factor, now.time)
     }
 
-    /// Begins a current file if there is none, and the daily one if its time has come. At the start,
-    /// it continues a file of an earlier run instead, so that new events do not wait for a copy.
+    /// Begins a current file if there is none, and the daily one if its time has come. At the
+    /// start, it continues a file of an earlier run instead, so that new events do not wait for a
+    /// copy.
     fn begin_files(&mut self, now: Instant) -> Result<(), BackupError> {
         if let Some(limit) = self.reopening {
             if let Some((file, table)) = self.directory.reopen(&self.disk, limit)? {

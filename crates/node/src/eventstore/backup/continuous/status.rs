@@ -48,8 +48,8 @@ impl BackupStatus {
         let files = Vec::from_iter(self.lost_files.iter().map(named)).join(", and ");
         (self.missing_events > Some(0)).then(|| {
             format!(
-                "they are in {files}. Stop the writes, and run `beamlink events restore {}`. If the \
-                 store was emptied on purpose, move those files away instead",
+                "they are in {files}. Stop the writes, and run `beamlink events restore {}`. If \
+                 the store was emptied on purpose, move those files away instead",
                 self.arguments
             )
         })
@@ -58,7 +58,8 @@ impl BackupStatus {
     /// Says what to do about the overwritten events, if there are any.
     #[doc(hidden)]
     pub fn overwrite_advice(&self) -> Option<String> {
-        // Name no import after an erasure. It would let late events keep the names of their streams.
+        // Name no import after an erasure. It would let late events keep the names of their
+        // streams.
         let command = match self.missing_events {
             Some(0) => format!("`beamlink events import {} --keep-both`", self.arguments),
             _ => "a restore".to_owned(),
