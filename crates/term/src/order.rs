@@ -6,12 +6,14 @@
 //! Comparisons" in the Erlang Reference Manual; `erts_cmp_compound()` in
 //! `erts/emulator/beam/utils.c`).
 
+use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::hash::{Hash, Hasher};
 
 use num_bigint::Sign;
 use smallvec::SmallVec;
 
+use super::decode::Decoder;
 use super::number::{big_with_float, integer_with_float};
 use super::{Float, Term, bits};
 
@@ -269,13 +271,45 @@ fn by_value(one: Float, other: Float) -> Ordering {
 
 impl Hash for Term {
     fn hash<H: Hasher>(&self, state: &mut H) {
+        self.for_each_nested(|term| hash_head(term, state));
+    }
+}
+
+impl Term {
+    /// Hashes the term without the pids that stand for the creators of its funs. From OTP 27 on,
+    /// each node writes a pid of its own there, so one fun has different bytes on different nodes.
+    #[doc(hidden)]
+    pub fn hash_without_creators<H: Hasher>(&self, state: &mut H) {
+        let (mut term, mut pending) = (Cow::Borrowed(self), Vec::new());
+        loop {
+            term.for_each_nested(|term| match term {
+                Term::Fun(fun) => {
+                    // Bytes 5 to 29 have Arity, Uniq, Index and NumFree. The terms Module,
+                    // OldIndex, OldUniq and Pid follow, and then the captured values.
+                    let bytes = fun.bytes();
+                    bytes.get(5..30).hash(state);
+                    let mut decoder = Decoder::new(bytes.slice(bytes.len().min(30)..));
+                    let fields = std::iter::from_fn(|| decoder.term().ok()).enumerate();
+                    pending.extend(fields.filter(|(index, _)| *index != 3));
+                }
+                term => hash_head(term, state),
+            });
+            match pending.pop() {
+                Some((_, field)) => term = Cow::Owned(field),
+                None => return,
+            }
+        }
+    }
+
+    /// Calls `visit` for this term and for each term in it, without recursion.
+    fn for_each_nested(&self, mut visit: impl FnMut(&Term)) {
         let mut pending: SmallVec<std::slice::Iter<'_, Term>, 8> = SmallVec::new();
-        hash_head(self, state);
+        visit(self);
         pending.push(self.parts().iter());
         while let Some(parts) = pending.last_mut() {
             match parts.next() {
                 Some(part) => {
-                    hash_head(part, state);
+                    visit(part);
                     if part.is_container() {
                         pending.push(part.parts().iter());
                     }

@@ -68,8 +68,13 @@ impl Action for Compare {
             let mut named = Vec::from_iter(streams.iter().take(NAMED).cloned());
             named
                 .extend((streams.len() > NAMED).then(|| format!("{} more", streams.len() - NAMED)));
+            let noun = if streams.len() == 1 {
+                "stream"
+            } else {
+                "streams"
+            };
             let message = format!(
-                "{name} lacks {}, in the streams {}. `{}` stores them; after a split or with lone \
+                "{name} lacks {}, in the {noun} {}. `{}` stores them; after a split or with lone \
                  nodes, repeat the import of your steps instead",
                 lacking.join(", and "),
                 named.join(", "),

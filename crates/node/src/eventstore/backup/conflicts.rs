@@ -3,7 +3,7 @@
 //! A *conflict stream*, `STREAM.conflict-N`, has events that do not fit into `STREAM`. A *family*
 //! is a stream with all its conflict streams. A store has an event if its family has it.
 
-use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::hash::{DefaultHasher, Hasher as _};
 
 use bytes::Bytes;
 use foldhash::HashMap;
@@ -24,8 +24,9 @@ pub(super) fn fingerprint(key: &Key, value: &Term) -> u64 {
         Term::Map(fields) if key.source.is_none() => fields
             .iter()
             .filter(|(name, _)| !name.as_atom().is_some_and(|name| PLACE.contains(&name)))
-            .for_each(|field| field.hash(&mut hasher)),
-        value => value.hash(&mut hasher),
+            .flat_map(<[&Term; 2]>::from)
+            .for_each(|term| term.hash_without_creators(&mut hasher)),
+        value => value.hash_without_creators(&mut hasher),
     }
     hasher.finish()
 }
@@ -181,6 +182,29 @@ mod tests {
             assert_eq!(is_conflict(&stream), name != expected);
         }
         assert!(!is_conflict(&Term::atom("a.conflict-1")));
+    }
+
+    /// Returns a fun that has captured `value`, as the node `creator` encodes it.
+    fn fun(creator: &str, value: &Term) -> Term {
+        let name = [&[119, creator.len() as u8], creator.as_bytes()].concat();
+        let pid = [&[88], &name[..], &[0; 11], &[creator.len() as u8]].concat();
+        let value = value.to_external().unwrap();
+        let fields = [&[119, 1, b'm', 97, 0, 97, 0], &pid[..], &value[1..]].concat();
+        let size = u32::to_be_bytes(29 + fields.len() as u32);
+        let bytes = [&[131, 112], &size[..], &[0; 24], &[1], &fields].concat();
+        crate::term::decode(bytes.into()).unwrap()
+    }
+
+    #[test]
+    fn an_event_with_a_fun_is_the_same_from_each_node() {
+        let event = |creator, captured| {
+            let nested = Term::list([fun(creator, &Term::Int(captured))]);
+            let fields = [(Term::atom("metadata"), fun(creator, &nested))];
+            let value = Term::Map(fields.into_iter().collect());
+            fingerprint(&Key::event(&Term::from("a"), 0), &value)
+        };
+        assert_eq!(event("a@node0", 1), event("a@node10", 1));
+        assert_ne!(event("a@node0", 1), event("a@node0", 2));
     }
 
     #[test]

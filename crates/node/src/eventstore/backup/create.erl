@@ -27,7 +27,7 @@ All = lists:zip3(lists:zip(lists:seq(0, length(Paths) - 1), Paths), Patterns, Va
         true ->
             Unlike = Compare(All),
             %% Skip all of a stream that differs. Its next missing event may have a predecessor
-            %% that is equal, and must not continue the stream all the same.
+            %% that is equal, but it belongs to another history than the stored one.
             Streams = [Stream || {differs, {{_, [streams, Stream, _]}, _, _}} <- Unlike],
             IsSkipped = fun({Why, {{_, [_, Name | _]}, _, _}}) ->
                 Why =:= differs orelse lists:member(Name, Streams)

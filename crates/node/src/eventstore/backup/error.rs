@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::format::{Counts, FormatError};
 use super::loss::Kept;
-use super::restore::RestorePlan;
+use super::report::RestorePlan;
 use crate::NodeName;
 use crate::eventstore::error::StoreError;
 
@@ -100,8 +100,8 @@ pub enum BackupError {
     NeedsReplace(Box<RestorePlan>),
     /// The store still lacks saved records, because it has changed meanwhile. Nothing is lost.
     #[error(
-        "the store still lacks {left} saved records, because it was written or reset meanwhile; \
-         stop all writes, and run the same command again"
+        "the store still lacks {left} of the saved records, because it was written or reset \
+         meanwhile; stop all writes, and run the same command again"
     )]
     #[non_exhaustive]
     Unfinished {

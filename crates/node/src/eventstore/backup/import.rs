@@ -22,8 +22,8 @@ pub struct Imported {
     /// Whether `stored_events` and `stored_snapshots` may be too low. When a request is retried,
     /// for example after a timeout, records from its first attempt look as if they existed before.
     pub stored_is_lower_bound: bool,
-    /// The number of streams that have events [under another name](super::Backup::keep_both), and
-    /// of other snapshots that have one.
+    /// The number of streams that have events [under another name](super::Backup::keep_both), plus
+    /// that of the snapshots which have another name although their stream has kept its own.
     pub renamed: u64,
 }
 

@@ -10,6 +10,7 @@ mod import;
 pub(super) mod input;
 mod loss;
 mod paths;
+mod report;
 mod requests;
 mod restore;
 mod table;
@@ -32,7 +33,7 @@ pub use error::BackupError;
 pub use format::{Counts, FormatError};
 pub use import::Imported;
 pub use loss::Kept;
-pub use restore::{Compared, History, RestorePlan, RestoreStage, StreamConflict};
+pub use report::{Compared, History, RestorePlan, RestoreStage, StreamConflict};
 
 use super::error::StoreError;
 use super::sides::OtherSide;

@@ -82,7 +82,7 @@ fn has_event(value: &Term) -> Term {
 }
 
 /// Returns the parts of a path that creates `records[index]`. An event is created only at the end
-/// of its stream, and only behind the record before it in `records`, if that is its predecessor.
+/// of its stream, and only after the record before it in `records`, if that is its predecessor.
 fn creation(records: &[Record], index: usize) -> Vec<Term> {
     let key = &records[index].key;
     let is_later = key.source.is_none() && key.version > 0;

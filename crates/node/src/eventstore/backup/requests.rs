@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
+use super::conflicts::fingerprint;
 use super::error::BackupError;
 use super::format::{Key, Record, integer};
 use super::paths::{self, Swap, path};
@@ -165,7 +166,8 @@ pub(super) async fn confirm(store: &impl Records, record: &Record) -> Result<(),
 
 async fn has(store: &impl Records, record: &Record) -> Result<bool, StoreError> {
     let values = store.fetch(std::slice::from_ref(&record.key)).await?;
-    Ok(matches!(&values[..], [Some(value)] if *value == record.value))
+    let hash = |value| fingerprint(&record.key, value);
+    Ok(matches!(&values[..], [Some(value)] if hash(value) == hash(&record.value)))
 }
 
 impl Store {

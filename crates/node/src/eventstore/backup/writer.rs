@@ -16,7 +16,8 @@ use crate::term::Term;
 /// The most records and bytes of one transaction. Larger ones gain nothing, and block the leader
 /// for longer.
 pub(super) const BATCH: (usize, u64) = (250, 256 << 10);
-/// khepri 0.17 keeps up to so many commands in its log, and a member that restarts loads them all.
+/// The most records that may stay in the Raft log, which a member loads whole when it restarts.
+/// khepri 0.17 compacts the log only after 4,096 commands, and each of ours has many records.
 const LONGEST_LOG: u64 = 4096;
 
 /// The size of encoded records.
@@ -111,7 +112,7 @@ pub(super) struct Sender {
 }
 
 impl Sender {
-    /// Adds a record. Fails if the receiver has stopped, which then never sees that error.
+    /// Adds a record. Fails if the receiver was dropped, so that the reading stops.
     pub(super) fn push(&mut self, (record, size): (Record, Size)) -> Result<(), FormatError> {
         let batch = self.batcher.push(record, size);
         let sent = batch.map_or(Ok(()), |batch| self.channel.blocking_send(batch));

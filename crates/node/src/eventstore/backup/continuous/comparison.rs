@@ -11,16 +11,16 @@ use crate::eventstore::backup::table::Table;
 /// it keeps as a superseded one.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Comparison {
-    /// Whether one of its streams is shorter, or has another event in place of the older file's
-    /// last one. Both are signs of an erasure.
+    /// Whether a stream is shorter in the current file, or has another event in place of the older
+    /// file's last one. Both are signs of an erasure.
     pub(super) shows_loss: bool,
-    /// The number of events that it lacks in such streams.
+    /// The number of events that the current file lacks in such streams.
     pub(super) missing: u64,
     /// How many of those are not in the files that were counted before.
     pub(super) newly_missing: u64,
-    /// The other events that it lacks. They were overwritten.
+    /// The other events that the current file lacks. They were overwritten.
     pub(super) overwritten: BTreeSet<u64>,
-    /// Whether it lacks a snapshot, also under the name of a conflict stream.
+    /// Whether the current file lacks a snapshot, also under the name of a conflict stream.
     pub(super) lacks_snapshots: bool,
 }
 

@@ -55,6 +55,8 @@ pub(super) struct Copier {
     /// The snapshots to read, with their revisions.
     snapshots: BTreeMap<Key, u64>,
     rereads: Rereads,
+    /// The next event to compare with the store, among those that an earlier run has saved.
+    unchecked: Option<Key>,
     /// Why the file cannot get a record of the last listing.
     pub(super) obstacle: Option<String>,
     /// The time of the last listing, by our clock and in the leader's microseconds since 1970.
@@ -67,6 +69,11 @@ impl Copier {
     /// Continues `file`, which has the records of `table`.
     pub(super) fn new(file: GrowingFile, table: Table) -> Copier {
         Copier {
+            unchecked: table
+                .streams
+                .keys()
+                .next()
+                .map(|first| Key::event(first, 0)),
             file,
             table,
             revisions: BTreeMap::new(),
@@ -192,6 +199,28 @@ impl Copier {
         differences.for_each(|key| self.rereads.add_suspect(key));
     }
 
+    /// Reads a page of a continued file's events again, unless other records are waiting. Any of
+    /// them may have been overwritten while the backup was down.
+    fn reread_unchecked(&mut self) {
+        let is_idle = !self.is_behind() && self.rereads.due().next().is_none();
+        let Some(next) = self.unchecked.take_if(|_| is_idle) else {
+            return;
+        };
+        let streams = self.table.streams.range(&next.stream..);
+        let mut keys = streams.flat_map(|(stream, events)| {
+            let first = if *stream == next.stream {
+                next.version
+            } else {
+                0
+            };
+            (first..events.len() as u64).map(|version| Key::event(stream, version))
+        });
+        for key in keys.by_ref().take(PAGE) {
+            self.rereads.add_suspect(key);
+        }
+        self.unchecked = keys.next();
+    }
+
     /// Takes over an overwritten event of an older file. It is written once the event that is in
     /// its place now has been read, because that must follow it in the file.
     pub(super) fn carry(&mut self, record: &Record) {
@@ -215,6 +244,7 @@ impl Copier {
         now: Moment,
     ) -> Result<bool, Failure> {
         self.checked.clear();
+        self.reread_unchecked();
         self.rereads.advance(now, PAGES * PAGE);
         for _ in 0..PAGES {
             self.copy_page(leader, disk, now)?;
@@ -350,8 +380,8 @@ impl Copier {
         }
     }
 
-    /// Handles an event at a place that the file has. If it is another one, the file gets it, too,
-    /// and keeps the superseded one.
+    /// Compares `record` with the saved event at its place, and appends it if they differ. The
+    /// superseded event stays in the file.
     fn save_again(&mut self, leader: &mut impl Leader, record: &Record) -> Result<(), Failure> {
         let (key, hash) = (&record.key, fingerprint(&record.key, &record.value));
         let (saved, mut writes) = (self.table.events(&key.stream), Vec::new());

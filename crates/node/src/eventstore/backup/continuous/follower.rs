@@ -246,6 +246,7 @@ impl<D: Disk> Follower<D> {
             }
             self.reopening = None;
         }
+        let is_due = self.daily.is_none() && now >= self.daily_at;
         match &mut self.current {
             None => {
                 let file = self.directory.create(&self.disk)?;
@@ -253,9 +254,9 @@ impl<D: Disk> Follower<D> {
                 let current = self.current.insert(Copier::new(file, Table::default()));
                 current.file.flush(&self.disk)?;
             }
-            Some(current)
-                if current.is_complete && self.daily.is_none() && now >= self.daily_at =>
-            {
+            // Wait for the older files, so that the unfinished copy of an interrupted run is
+            // deleted before the next one begins.
+            Some(current) if is_due && current.is_complete && self.older.are_compared => {
                 self.daily_at = now + DAY;
                 match self.directory.create(&self.disk) {
                     Ok(file) => self.daily = Some(Copier::new(file, Table::default())),

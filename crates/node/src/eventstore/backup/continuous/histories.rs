@@ -114,10 +114,7 @@ impl World {
 
     /// Returns the ids of the events in those files, also of the superseded ones.
     fn saved(&self) -> BTreeSet<i64> {
-        self.open_files()
-            .into_iter()
-            .flat_map(restores::all_ids)
-            .collect()
+        self.open_files().into_iter().flat_map(all_ids).collect()
     }
 
     /// Runs `restore DIR --replace`.
@@ -153,6 +150,20 @@ fn records(file: File) -> Vec<Record> {
     let input = Input::open(file, Limit::NONE).unwrap();
     let mut reader = Reader::new(input.read().unwrap()).unwrap();
     Vec::from_iter(std::iter::from_fn(|| reader.next().unwrap()))
+}
+
+/// Returns the ids of all events in the files of a restore, also of the superseded ones.
+fn all_ids(file: File) -> BTreeSet<i64> {
+    ids(&all_records(file))
+}
+
+fn all_records(file: File) -> Vec<Record> {
+    let mut reader = Reader::of_any_version(std::io::BufReader::new(file), Limit::NONE).unwrap();
+    let records = std::iter::from_fn(|| match reader.is_continuous {
+        true => reader.next_appended().unwrap(),
+        false => reader.next().unwrap(),
+    });
+    records.collect()
 }
 
 fn ids<'a>(records: impl IntoIterator<Item = &'a Record>) -> BTreeSet<i64> {
@@ -366,10 +377,41 @@ fn an_overwritten_event_stays_saved_and_is_not_a_loss() {
 }
 
 #[test]
+fn an_event_that_was_overwritten_while_the_backup_was_down_is_saved_after_its_start() {
+    let mut world = World::with_events(700);
+    world.cluster.append("b", 700);
+    world.settle();
+    world.cluster.overwrite("a", 20);
+    world.cluster.overwrite("b", 650);
+    world.restart();
+    world.settle();
+    assert_eq!(world.lacking(), [Some(0), Some(2)]);
+    assert_eq!(
+        (world.names().as_str(), world.saved().len()),
+        ("1.events", 1402)
+    );
+}
+
+#[test]
+fn starts_that_are_interrupted_during_the_daily_copy_leave_one_unfinished_file() {
+    let mut world = World::with_events(4500);
+    world.disk.age.set(Some(DAY));
+    for _ in 0..5 {
+        world.restart();
+        for _ in 0..2 {
+            world.follower.round(&mut world.cluster, world.now).unwrap();
+            world.follower.tidy(world.now).unwrap();
+        }
+    }
+    assert_eq!(world.names(), "1.events 2.events");
+}
+
+#[test]
 fn an_overwrite_that_only_the_daily_copy_finds_is_not_a_loss() {
     let mut world = World::with_events(3);
+    world.wait(Duration::from_secs(60));
+    world.cluster.has_log = false;
     world.cluster.overwrite("a", 1);
-    world.restart();
     world.settle();
     assert_eq!(world.lacking(), [Some(0), Some(0)]);
     world.wait(DAY);

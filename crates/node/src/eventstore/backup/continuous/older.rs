@@ -153,6 +153,8 @@ pub(super) struct OlderFiles {
     limit: Limit,
     /// Whether a file or the store has changed since the last comparison.
     pub(super) is_outdated: bool,
+    /// Whether the last comparison has covered all files.
+    pub(super) are_compared: bool,
     pub(super) lacking: Lacking,
 }
 
@@ -162,6 +164,7 @@ impl OlderFiles {
             files: BTreeMap::new(),
             limit,
             is_outdated: true,
+            are_compared: false,
             lacking: Lacking::default(),
         }
     }
@@ -271,7 +274,7 @@ impl OlderFiles {
                 continue;
             }
             let comparison = Comparison::of(&file.table, current, &counted);
-            // Judge a file without events by its snapshots, because it may have their last copy.
+            // Judge a file without events by its snapshots, because no other file may have them.
             let lost_snapshots = comparison.lacks_snapshots && file.table.streams.is_empty();
             file.is_lost |= comparison.shows_loss || lost_snapshots;
             let is_back = comparison.missing == 0;
@@ -291,6 +294,7 @@ impl OlderFiles {
             file.comparison = Some(comparison);
             counted.push(&file.table);
         }
+        self.are_compared = counted.len() == self.files.len();
         let known = |count| (is_known || count > 0).then_some(count);
         self.lacking = Lacking {
             missing: known(missing),

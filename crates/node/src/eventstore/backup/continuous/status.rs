@@ -156,7 +156,7 @@ impl Progress {
         {
             log!(
                 warn,
-                "{store} has overwritten {count} events that its backup has: {advice}"
+                "{store} has overwritten {count} of the events that its backup has: {advice}"
             );
         }
     }

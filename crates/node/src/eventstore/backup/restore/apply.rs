@@ -12,7 +12,7 @@ use futures_util::future::try_join_all;
 use super::plan::{Offsets, Plan, Replacement, Run};
 use super::saved::SavedFile;
 use super::stored::Stored;
-use crate::eventstore::append::{MOST_BYTES, MOST_EVENTS};
+use crate::eventstore::append::MOST_BYTES;
 use crate::eventstore::backup::conflicts::{family, fingerprint, moved};
 use crate::eventstore::backup::error::BackupError;
 use crate::eventstore::backup::format::{FormatError, Key, Record};
@@ -49,8 +49,8 @@ impl Closed {
     }
 }
 
-/// Writes what the store still allows of a plan. `progress` gets the number of saved records that
-/// are done. The result has the counts of those that were created.
+/// Carries out a plan, but skips each family that has changed since. `progress` gets the number of
+/// saved records that are done. The result has the counts of those that were created.
 pub(super) async fn apply(
     store: &impl Records,
     work: &Arc<Work>,
@@ -180,7 +180,8 @@ async fn move_snapshots(
         store
             .delete(&Vec::from_iter(keys.iter().filter_map(revision)))
             .await?;
-        // Keep the events of a snapshot that was written meanwhile, and so was not deleted.
+        // Do not replace the events of a stream whose snapshot remains, because it was rewritten
+        // meanwhile. That snapshot would then describe another history.
         let revisions = keys.iter().zip(store.revisions(&keys).await?);
         let remaining = revisions.filter(|(_, revision)| *revision > 0);
         remaining.for_each(|(key, _)| closed.insert(&key.stream));
@@ -190,8 +191,9 @@ async fn move_snapshots(
 
 /// Replaces events of one stream. Returns `false` if the stream has changed since it was planned.
 ///
-/// The copies of the stored events are part of the same command, unless that would be too large.
-/// After a separate copy, an interruption could leave them in both streams.
+/// The copies of the stored events are part of the same command, because an interruption could
+/// otherwise leave them in both streams. They go ahead only if the command would exceed twice the
+/// bytes of an append, or the limit of a message.
 async fn replace(
     store: &impl Records,
     work: &Arc<Work>,
@@ -242,9 +244,7 @@ async fn replace(
                 copies.extend(places.next().map(|place| moved(record, place)));
             }
         }
-        let is_too_large = keys.len() + copied.len() > MOST_EVENTS
-            || size.bytes > MOST_BYTES as u64
-            || !size.fits(store.limit());
+        let is_too_large = size.bytes > 2 * MOST_BYTES as u64 || !size.fits(store.limit());
         if is_too_large && !create(store, std::mem::take(&mut copies)).await?.is_empty() {
             return Ok(false);
         }

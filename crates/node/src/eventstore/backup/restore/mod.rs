@@ -6,7 +6,6 @@
 
 mod apply;
 mod plan;
-mod report;
 mod saved;
 mod snapshots;
 mod stored;
@@ -17,7 +16,6 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-pub use report::{Compared, History, RestorePlan, RestoreStage, StreamConflict};
 pub(super) use saved::SavedFile;
 pub(super) use wait::Wait;
 
@@ -25,6 +23,7 @@ use super::continuous::open_unchecked;
 use super::error::BackupError;
 use super::import::Imported;
 use super::input::read_blocking;
+use super::report::{self, Compared, RestorePlan, RestoreStage};
 use super::requests::Records;
 use crate::eventstore::fetch::Limit;
 use apply::{Work, apply};
@@ -123,6 +122,7 @@ pub(super) async fn keep_both(
         ..Imported::default()
     };
     let (files, mut attempts) = (Arc::from([file]), 0..ATTEMPTS);
+    let mut useless_from = u64::MAX;
     loop {
         let work = plan(store, &files, Winner::Stored, |_, _| {}).await?;
         imported.renamed = imported.renamed.max(work.plan.renamed);
@@ -130,11 +130,17 @@ pub(super) async fn keep_both(
         if left == 0 {
             return Ok(imported);
         }
-        if attempts.next().is_none() {
+        // Stop if writes that the store took have not helped, because more would only add copies.
+        if attempts.next().is_none() || left >= useless_from {
             let plan = Box::new(plan.clone());
             return Err(BackupError::Unfinished { left, plan });
         }
         let writer = Box::pin(apply(store, &work, |done| progress(done, Some(left)))).await?;
+        useless_from = if writer.obstacles.is_empty() {
+            left
+        } else {
+            u64::MAX
+        };
         imported.stored_events += writer.events;
         imported.stored_snapshots += writer.snapshots;
         imported.stored_is_lower_bound |= writer.is_lower_bound;

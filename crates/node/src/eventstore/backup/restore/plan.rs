@@ -12,7 +12,6 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use super::report::{History, RestorePlan, StreamConflict, shown, time};
 use super::saved::SavedFile;
 use super::snapshots::{self, SnapshotPlan};
 use super::stored::Stored;
@@ -21,6 +20,7 @@ use crate::eventstore::backup::conflicts::{
     Tally, absent, conflict_names, differences, family, family_events, is_conflict, lacking, shared,
 };
 use crate::eventstore::backup::format::{FormatError, Key, created};
+use crate::eventstore::backup::report::{History, RestorePlan, StreamConflict, shown, time};
 use crate::eventstore::backup::table::Table;
 use crate::eventstore::backup::writer::Size;
 use crate::term::Term;
@@ -43,8 +43,9 @@ pub(super) struct Run {
 }
 
 pub(super) enum Offsets {
-    /// Those of these versions of the target stream, which take no memory here.
+    /// The file has the events in the target stream, at these versions.
     Own(Range<usize>),
+    /// The events come from another stream, and are at these offsets of the file.
     Other(Vec<u64>),
 }
 
@@ -70,7 +71,8 @@ pub(super) struct Plan {
     /// The runs into conflict streams.
     pub(super) copies: Vec<Run>,
     pub(super) report: RestorePlan,
-    /// The number of streams with saved events under another name, and of other such snapshots.
+    /// The number of streams whose saved events get another name, plus that of the snapshots which
+    /// get another name although their stream keeps its own.
     pub(super) renamed: u64,
 }
 
@@ -332,8 +334,8 @@ impl<'a> Planner<'a, '_> {
         let replaced = self.replaced(file, stream, own)?;
         if let Some((versions, size)) = replaced.filter(|(versions, _)| !versions.is_empty()) {
             let copied = lacking(own, won, self.family_after());
-            // Leave the name of a saved conflict stream to it. The copies could not be part of the
-            // replacement's command if they had to wait for that stream's events.
+            // Choose no conflict stream that a file has still to fill. The copies would have to
+            // wait for its events, and could not be part of the replacement's command.
             let is_saved = |name: &Term| {
                 let length = self.events(None, name).len();
                 self.sources()
@@ -376,7 +378,8 @@ impl<'a> Planner<'a, '_> {
             return;
         };
         // Allow the events that another history of the file has at the same versions. 0.3.0 has put
-        // whole histories into conflict streams, and those stay as they are.
+        // whole histories into conflict streams, and those stay as they are. Leave out each stream
+        // that begins with `events`, because the conflict stream would vouch for itself.
         let others = self
             .family(Some(file))
             .filter(|other| !other.starts_with(events));

@@ -76,6 +76,19 @@ impl<'a> After<'a> {
     }
 }
 
+/// The number of events with which each stream of one table begins as the restored store does.
+#[derive(Default)]
+struct Forks<'a>(BTreeMap<&'a Term, usize>);
+
+impl<'a> Forks<'a> {
+    /// Returns whether `stream` has all events of `history` that the snapshot at `key` includes.
+    fn fits(&mut self, key: &'a Key, history: &[u64], stream: &[u64]) -> bool {
+        let fork = self.0.entry(&key.stream);
+        let fork = *fork.or_insert_with(|| shared(history, stream));
+        fork == history.len() || fork as u64 > key.version
+    }
+}
+
 pub(super) fn plan<'a>(
     stored: &'a Stored,
     files: &'a [SavedFile],
@@ -88,14 +101,11 @@ pub(super) fn plan<'a>(
         snapshots: stored.snapshots.clone(),
         set_aside: set_aside(stored),
     };
-    // Returns whether the stream has all events of `history` that a snapshot includes.
-    let fits = |key: &Key, history: &[u64], stream: &[u64]| {
-        let agreed = shared(history, stream);
-        agreed == history.len() || agreed as u64 > key.version
-    };
+    let mut forks = Forks::default();
     for snapshot @ (key, _) in &stored.snapshots {
         let history = stored.events(&key.stream);
-        if changed.contains_key(&key.stream) && !fits(key, history, after.events(&key.stream)) {
+        if changed.contains_key(&key.stream) && !forks.fits(key, history, after.events(&key.stream))
+        {
             plan.moved
                 .push((key.clone(), after.put_aside(snapshot, history)));
             after.snapshots.remove(key);
@@ -103,12 +113,13 @@ pub(super) fn plan<'a>(
     }
     for (index, file) in files.iter().enumerate() {
         let table = &file.fingerprints;
-        let moved = set_aside(table);
+        let (moved, mut forks) = (set_aside(table), Forks::default());
         for (snapshot @ (key, hash), offset) in
             table.snapshots.iter().zip(file.offsets.snapshots.values())
         {
             // Skip a snapshot that an earlier restore has moved. The file of a continuous backup
-            // keeps it under its old name, too, beside the events that have replaced its own.
+            // keeps it under its old name, too, beside the events that have replaced its own. Only
+            // a stream with superseded events can have been replaced.
             let has_moved = table.superseded.contains_key(&key.stream)
                 && !is_conflict(&key.stream)
                 && moved.contains(&identity(snapshot));
@@ -117,7 +128,7 @@ pub(super) fn plan<'a>(
                 continue;
             }
             let history = table.events(&key.stream);
-            let is_fitting = fits(key, history, after.events(&key.stream));
+            let is_fitting = forks.fits(key, history, after.events(&key.stream));
             let target = if is_fitting && !after.snapshots.contains_key(key) {
                 after.snapshots.insert(key.clone(), *hash);
                 after

@@ -13,8 +13,8 @@ use crate::eventstore::backup::requests::{PAGE, Records};
 use crate::eventstore::backup::table::Table;
 use crate::term::Term;
 
-/// What a store has of the families of some files. If a family has all saved events in their
-/// places, this lacks its further events.
+/// What a store has of the families of some files. A family that has all saved events in their
+/// places is read only as far as the files reach.
 #[derive(Default)]
 pub(super) struct Stored {
     pub(super) fingerprints: Table,

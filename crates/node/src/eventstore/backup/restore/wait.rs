@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
 
-use super::report::RestoreStage;
 use crate::NodeName;
 use crate::cluster::exesdb::protect;
 use crate::cluster::exesdb::store::{StoreFault, listed};
 use crate::eventstore::backup::error::BackupError;
+use crate::eventstore::backup::report::RestoreStage;
 use crate::eventstore::backup::requests::Records as _;
 use crate::eventstore::error::StoreError;
 use crate::eventstore::health::Health;
@@ -20,7 +20,8 @@ use crate::term::Term;
 const QUIET: Duration = Duration::from_secs(10);
 /// The shortest pause between two looks at the store.
 const PAUSE: Duration = Duration::from_secs(1);
-/// The pause after a listing, as a multiple of its duration. The leader commits nothing meanwhile.
+/// The pause after a listing, as a multiple of its duration. A leader commits nothing while it
+/// lists its streams.
 const REST_FACTOR: u32 = 10;
 
 /// The settings of a wait.

@@ -8,8 +8,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
 use super::model::Side;
-use super::restores::all_ids;
-use super::{DAY, World};
+use super::{DAY, World, all_ids};
 
 /// Returns the ids of the events in all files, also in `restored/`.
 pub(super) fn kept(world: &World) -> BTreeSet<i64> {

@@ -9,8 +9,9 @@ use crate::eventstore::backup::error::BackupError;
 use crate::eventstore::backup::format::{Encoder, Key, Record};
 use crate::eventstore::backup::import::Imported;
 use crate::eventstore::backup::paths::Swap;
+use crate::eventstore::backup::report::{Compared, RestorePlan};
 use crate::eventstore::backup::requests::{Created, Listing, Obstacle, Records};
-use crate::eventstore::backup::restore::{self, Compared, RestorePlan, SavedFile};
+use crate::eventstore::backup::restore::{self, SavedFile};
 use crate::eventstore::error::StoreError;
 use crate::eventstore::fetch::Limit;
 use crate::term::Term;
@@ -75,7 +76,7 @@ impl Records for Client<'_> {
         swaps: &[Swap],
         length: u64,
     ) -> Result<bool, StoreError> {
-        assert!(copies.len() + swaps.len() <= 1000);
+        assert!(copies.len() <= swaps.len() && swaps.len() <= 1000);
         self.request(|World { cluster, .. }| {
             let is_unchanged = |swap: &Swap| {
                 let key = &swap.new.key;

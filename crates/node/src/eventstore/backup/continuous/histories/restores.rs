@@ -10,12 +10,11 @@ use rand::{RngExt as _, SeedableRng as _};
 
 use super::generated::kept;
 use super::model::id_of;
-use super::{DAY, World, ids};
+use super::{DAY, World, all_ids, all_records};
 use crate::eventstore::backup::conflicts::is_conflict;
 use crate::eventstore::backup::error::BackupError;
-use crate::eventstore::backup::format::{Key, Reader, Record};
-use crate::eventstore::backup::restore::RestorePlan;
-use crate::eventstore::fetch::Limit;
+use crate::eventstore::backup::format::{Key, Record};
+use crate::eventstore::backup::report::RestorePlan;
 
 impl World {
     /// Describes the store, and the records of each file in their order.
@@ -124,6 +123,18 @@ fn a_replacement_that_is_larger_than_an_append_leaves_the_name_to_the_store() {
 }
 
 #[test]
+fn an_interrupted_replacement_of_many_events_leaves_none_in_two_streams() {
+    for last in 0.. {
+        let ((mut world, export), mut requests) = (World::erased(1500, 700), 0..last);
+        let result = world.restore_with(&export, true, &mut |_| requests.next().is_some());
+        assert_eq!(world.cluster.all_ids().len(), world.cluster.ids().len());
+        if result.is_ok() {
+            break;
+        }
+    }
+}
+
+#[test]
 fn a_stream_that_changes_after_the_plan_is_left_as_it_is() {
     let changes: [fn(&mut World); 2] = [
         |world| world.cluster.append("a", 1),
@@ -221,20 +232,6 @@ fn a_restore_does_not_splice_the_file_of_the_backup() {
         world.restore();
         assert_eq!(world.cluster.shown(), expected, "{saved} {has_log}");
     }
-}
-
-/// Returns the ids of all events in the files of a restore, also of the superseded ones.
-pub(super) fn all_ids(file: File) -> BTreeSet<i64> {
-    ids(&all_records(file))
-}
-
-fn all_records(file: File) -> Vec<Record> {
-    let mut reader = Reader::of_any_version(std::io::BufReader::new(file), Limit::NONE).unwrap();
-    let records = std::iter::from_fn(|| match reader.is_continuous {
-        true => reader.next_appended().unwrap(),
-        false => reader.next().unwrap(),
-    });
-    records.collect()
 }
 
 /// Writes to the store as an application does.
