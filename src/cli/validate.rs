@@ -107,7 +107,7 @@ pub(crate) fn run(args: &ValidateArgs) -> Exit {
     if settings.doctor.nodes.is_empty() {
         settings.doctor.sections.push(Section::Discovery);
     }
-    // An erased store is valid, because its members must be complete before it is restored.
+    // Do not fail for an erased store, because users wait with `validate` before they restore it.
     settings.sources = settings.sources.ignoring_losses();
     let until = Instant::now() + args.wait.unwrap_or_default();
     let validated = with_workers(2, async {

@@ -354,8 +354,8 @@ impl Sources<'_> {
     }
 }
 
-/// Returns the findings that count, and then as hints those of `all` that only the nodes which have
-/// left cause. The verdict ignores these, so they must not look like faults.
+/// Returns `counting`, followed by the other findings of `all` as hints. Those are caused by nodes
+/// that have left. The verdict ignores them, so they must not look like faults.
 fn with_those_of_left(counting: &[Finding], all: &[Finding]) -> Vec<Finding> {
     let is_new = |finding: &&Finding| {
         let mut known = counting.iter();

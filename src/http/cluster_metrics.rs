@@ -132,7 +132,7 @@ impl Examination {
     fn exposition(&self) -> Exposition {
         let mut page = Exposition::default();
         let help =
-            "Whether a member has answered, and one of each store. If not, the state is unknown.";
+            "Whether a member of the cluster and a member of each known store have answered.";
         let name = "beamlink_cluster_examined";
         page.single(name, Kind::Gauge, help, &[], self.has_answer);
         let mut counts = BTreeMap::<_, u64>::new();

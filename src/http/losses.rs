@@ -23,7 +23,8 @@ pub(crate) fn export_losses(
 ) {
     let feed = server.map(HttpServer::feed);
     let [module, function] = <[&str; 2]>::from(Loss::FUNCTION).map(Atom::from_static);
-    // Avoid `Node::export_async`, which starts a thread that sends ticks while the program blocks.
+    // Register the function directly. `Node::export_async` would start a thread for ticks, which
+    // only a program that blocks needs.
     node.functions().export(&module, &function, 0, move |_, _| {
         let (backup, feed) = (backup.clone(), feed.clone());
         async move { Ok(to_term(&known(backup, feed).await)?) }

@@ -140,7 +140,7 @@ pub(super) struct StoreMembers(BTreeMap<String, KnownStore>);
 #[derive(Debug, Default)]
 struct KnownStore {
     members: BTreeSet<NodeName>,
-    /// Whether more than one node has been seen as a member, even if only one after the other.
+    /// Whether two different nodes have ever been members, at the same time or not.
     was_shared: bool,
     /// Whether it has been seen with all events of the backup.
     was_complete: bool,
@@ -170,8 +170,8 @@ impl StoreMembers {
     }
 
     /// Returns whether `store` is known to have had one member before it lost events. A single
-    /// member afterwards may only be the first that has returned. `has_remembered_events` says
-    /// that the loss shows by events that were seen in the store.
+    /// member afterwards may only be the first that has returned. `has_remembered_events` is
+    /// true if this node has seen events in the store, and so has watched it before the loss.
     pub(super) fn had_one_member(&self, store: &str, has_remembered_events: bool) -> bool {
         let known = self.0.get(store).filter(|known| !known.was_shared);
         known.is_some_and(|known| known.was_complete || has_remembered_events)

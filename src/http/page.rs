@@ -22,8 +22,8 @@ const SOURCES: &str = concat!(
     include_str!("page/page.js"),
 );
 
-/// The sources without their indentation and their lines of comments. No code may follow a comment
-/// that begins a line.
+/// The sources without their indentation and their lines of comments. Each line that begins with
+/// `//`, `/**` or `*` is dropped whole, so no line of code may begin that way.
 static SCRIPT: LazyLock<String> = LazyLock::new(|| {
     let lines = SOURCES.split_inclusive('\n').map(str::trim_start);
     let is_comment = |line: &str| ["//", "/**", "*"].iter().any(|mark| line.starts_with(mark));

@@ -55,6 +55,11 @@ fn a_guest_warns_of_a_router_that_keeps_it_and_of_a_ring_that_it_cannot_read() {
         ("router(Cachex.Router.Mod, nodes: [node()])", GUEST, None),
         ("router(Cachex.Router.Local, [])", GUEST, None),
         ("libring([], state: :unknown)", OTHER, Some("if its ring")),
+        (
+            "libring([], state: :unknown)",
+            "remsh_maint_other@localhost",
+            Some("if its ring"),
+        ),
     ] {
         on_loopback(|host| {
             let mut app = application(host, "app", &[call]);

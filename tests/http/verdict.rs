@@ -171,6 +171,12 @@ fn gateways_without_a_store_are_not_healthy() {
             metrics.contains("\nbeamlink_cluster_examined 0"),
             "{metrics}"
         );
+        let mut doctor = ground.hosts[GUEST].command(BEAMLINK);
+        doctor.args(["doctor", "gateway@node0", "--only", "exesdb"]);
+        let output = doctor.env("RELEASE_COOKIE", COOKIE).output().unwrap();
+        let said = String::from_utf8_lossy(&output.stdout);
+        assert!(said.contains("no node with a store"), "{output:?}");
+        assert_eq!(output.status.code(), Some(1));
     });
 }
 

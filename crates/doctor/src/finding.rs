@@ -308,8 +308,9 @@ pub(crate) fn nodes(finding: &Finding) -> Vec<String> {
 }
 
 /// Sorts findings and removes consecutive duplicates. Faults come before hints, and within each
-/// group the likeliest cause comes first, in the order of [`Code::ALL`]. Only a stuck Swarm
-/// yields to an erased store, because it often ends by itself after the nodes have started.
+/// group the likeliest cause comes first, in the order of [`Code::ALL`]. As an exception,
+/// `store-erased` comes before `swarm-stuck`, which often ends by itself after the nodes have
+/// started.
 pub fn ranked(mut findings: Vec<Finding>) -> Vec<Finding> {
     let is_erased = |finding: &Finding| finding.code == Code::StoreErased;
     let has_erased = findings.iter().any(is_erased);

@@ -123,7 +123,7 @@ async fn on_store(
         sides::check(&store, visitor.peer(), settings.search.is_none())?;
     }
     if is_guess && action.refuses_lone_node() {
-        sides::refuse_lone(&store, &visit.node_argument)?;
+        sides::refuse_lone(&store, &visit.node_argument, settings.cookie_flag)?;
     }
     if action.acts() || action.exports() {
         sides::note_lone(&store, (!action.uses_leader()).then(|| visitor.peer()));

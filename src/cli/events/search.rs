@@ -21,7 +21,7 @@ type Opened = Option<Result<Store, StoreError>>;
 /// host, or else to the first node of the cluster that knows the store. If peers are given, either
 /// must be in their cluster. Otherwise the node of this host must not have another gossip secret.
 /// Returns the connection and the settings that were used for it. The last value says whether the
-/// node is our own guess: it is not named, not that of this host, and not the only peer.
+/// node is our own guess: it is not named, not `ex_esdb` on this host, and not the only peer.
 pub(super) async fn connect(settings: &Events) -> Result<(Visitor, Visit, Opened, bool), Failure> {
     let begun = Instant::now();
     let mut failure = match arrive(&settings.visit).await {

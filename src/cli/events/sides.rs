@@ -63,11 +63,11 @@ pub(super) fn lone_member(store: &Store) -> Option<NodeName> {
 }
 
 /// Fails if the command would write to a lone node. `found` is the node that the search has chosen.
-pub(super) fn refuse_lone(store: &Store, found: &str) -> Result<(), Failure> {
+pub(super) fn refuse_lone(store: &Store, found: &str, cookie_flag: &str) -> Result<(), Failure> {
     let Some(node) = lone_member(store) else {
         return Ok(());
     };
-    let (name, command) = (store.name(), command_with_node(found));
+    let (name, command) = (store.name(), command_with_node(found, cookie_flag));
     Err(Failure::remote(format!(
         "nothing was stored: {node} is the only member of the store {name}, and deletes its events \
          when it meets another node. If it is cut off from other members, name one of those with \
@@ -75,13 +75,14 @@ pub(super) fn refuse_lone(store: &Store, found: &str) -> Result<(), Failure> {
     )))
 }
 
-/// Returns the command line of this process with `--node`, and without its secrets.
-fn command_with_node(node: &str) -> String {
-    let mut words = without_secrets(std::env::args_os().skip(1));
+/// Returns the command line of this process with `--node`, and with `cookie_flag` in place of its
+/// secrets.
+fn command_with_node(node: &str, cookie_flag: &str) -> String {
+    let words = without_secrets(std::env::args_os().skip(1));
     let end_of_flags = words.iter().position(|word| word == "--");
-    let at = end_of_flags.unwrap_or(words.len());
-    words.splice(at..at, ["--node", node].map(str::to_owned));
-    let words = Vec::from_iter(words.iter().map(|word| quoted(word)));
+    let mut words = Vec::from_iter(words.iter().map(|word| quoted(word)));
+    let added = format!("--node {}{cookie_flag}", quoted(node));
+    words.insert(end_of_flags.unwrap_or(words.len()), added);
     format!("beamlink {}", words.join(" "))
 }
 

@@ -62,17 +62,17 @@ Admit = fun(#{level := Level, msg := Message, meta := Meta} = Event, Hub) ->
             end
     end
 end,
-% It answers `ignore', because returning the event would override `filter_default'. It does nothing
-% once its hub has exited, because the application may restore a configuration that still has it.
+% The filter answers `ignore', because returning the event would override `filter_default'. It does
+% nothing once its hub has exited, because the application may restore a configuration that has it.
 Filter = fun(Event, {Hub, Pid}) ->
     whereis(Hub) =:= Pid andalso (catch Admit(DropNested(Event, Hub), Hub)),
     ignore
 end,
 
 ChangeFilters = script:include("../../../crates/node/src/otp/logger/change_filters.hrl"),
-% Returns a fun for sys:replace_state/2 of the logger process. Ours are added only while there is a
-% hub, and removed only if there is none. The functions of logger would put them before the node's
-% own filters, which may hide secrets.
+% Returns a fun for sys:replace_state/2 of the logger process. It adds our filters only while there
+% is a hub, and removes them only if there is none. The functions of logger would put them before
+% the node's own filters, which may hide secrets.
 SetFilters = fun(Owner, Hub, Ours, Leaving) ->
     fun(State) ->
         whereis(Hub) =:= Leaving andalso unregister(Hub),

@@ -134,7 +134,7 @@ CheckFilter = fun() ->
         {_, {ok, Config}} -> map_get(filters, Config);
         _ ->
             throw(["the node has removed its handler ", atom_to_binary(FilterOwner),
-                   ", so events may be missing, and its filters no longer hide anything"])
+                   ", so events may be missing, and secrets may no longer be hidden"])
     end,
     case {lists:last([none | Filters]), RightOwner, lists:keymember(beamlink_logs, 1, Filters)} of
         {{beamlink_logs, {_, Argument}}, FilterOwner, _} -> ok;

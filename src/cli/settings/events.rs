@@ -24,6 +24,8 @@ pub(crate) struct Events {
     pub(crate) protects_exesdb: Result<bool, SettingsError>,
     /// The given flags that a printed command needs to reach the same node.
     pub(crate) command_flags: String,
+    /// The result of [`cookie_for_command`].
+    pub(crate) cookie_flag: &'static str,
 }
 
 impl Events {
@@ -67,10 +69,12 @@ impl Events {
         };
         let no_protection = from.with_default(&table::NO_PROTECT_EXESDB, resolve::switch);
         let node = node.map(|node| format!(" --node {}", quoted(node)));
-        let command_flags = from.command_flags(&flags) + cookie_for_command(&flags);
+        let cookie_flag = cookie_for_command(&flags);
+        let command_flags = from.command_flags(&flags) + cookie_flag;
         Ok(Events {
             protects_exesdb: no_protection.map(|is_off| !is_off),
             command_flags: node.unwrap_or_default() + &command_flags,
+            cookie_flag,
             visit,
             store,
             search,

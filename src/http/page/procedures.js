@@ -10,7 +10,7 @@
  */
 function procedure(title, isOpen, ...content) {
   const element = box("details", "procedure", make("summary", title),
-    box("p", "ended", "The finding has ended or changed. Finish the steps that you have begun. ",
+    box("p", "ended", "The finding has ended or changed. Finish any steps that you have begun. ",
       make("button", "Close")),
     ...content);
   element.toggleAttribute("open", isOpen);

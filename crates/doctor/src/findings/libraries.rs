@@ -30,7 +30,7 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     // Skip the guests of other clusters, for which the survey has also read the signs.
     let belongs = |guest: &NodeName| {
         let mut facts = answered.clone().map(|(_, facts)| facts);
-        survey.named.contains(guest) || facts.any(|facts| is_connected(guest, facts))
+        survey.named.contains(guest) || facts.any(|facts| facts.is_connected_to(guest))
     };
     let mut users: BTreeMap<(&NodeName, Library, Effect), Vec<&str>> = BTreeMap::new();
     for (node, facts) in answered.clone() {
@@ -48,7 +48,7 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
             }
         }
         for (guest, _) in answered.clone().filter(|(_, guest)| !guest.is_beam()) {
-            let is_counted = is_connected(guest, facts) && !Library::Swarm.ignores(guest, false);
+            let is_counted = facts.is_connected_to(guest) && !Library::Swarm.ignores(guest, false);
             if libraries.has_swarm && is_counted {
                 note(guest, (Library::Swarm, Effect::Counts));
             }
@@ -58,10 +58,6 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     users
         .map(|((guest, library, effect), users)| finding(guest, library, effect, &users.join(", ")))
         .collect()
-}
-
-fn is_connected(guest: &NodeName, facts: &Facts) -> bool {
-    facts.nodes.contains(guest) || facts.connections.iter().any(|(peer, _)| peer == guest)
 }
 
 /// Returns what the `signs` of the node with these `facts` mean for `guest`. A guest may be visible
@@ -76,7 +72,7 @@ fn effects(guest: &NodeName, signs: &Signs, facts: &Facts) -> BTreeSet<(Library,
         .iter()
         .map(|library| (*library, counting.clone()));
     let rings = signs.rings.iter().map(|ring| {
-        let (is_connected, remedy) = (is_connected(guest, facts), ring.advice(guest));
+        let (is_connected, remedy) = (facts.is_connected_to(guest), ring.advice(guest));
         (
             ring.library,
             Effect::Ring {
@@ -99,7 +95,8 @@ fn of_unreadable(guest: &NodeName, signs: &Signs, library: Library) -> Effect {
     let Some(ring) = with_guest.filter(|ring| ring.library == library) else {
         return Effect::Unreadable;
     };
-    // Advise no other name if the ring has taken one that its default lists ignore.
+    // Do not advise a `remsh` name if the guest has one already, and the ring lists it all the
+    // same.
     let ring = Ring {
         ignores_safe_name: ring.ignores_safe_name && !library.ignores(guest, false),
         ..ring

@@ -38,7 +38,8 @@ impl<T: Ord + Clone> Split<T> {
         }
     }
 
-    /// Does the same, but guests join no majority unless only they have a value.
+    /// Like [`Split::of`], but only the members decide which value is right. Guests decide only if
+    /// no member has a value.
     pub(super) fn beside_guests(values: Vec<(NodeName, T)>, survey: &Survey) -> Option<Split<T>> {
         let (is_guest, mut members) = (survey.guests(), values.clone());
         members.retain(|(node, _)| !is_guest(node));

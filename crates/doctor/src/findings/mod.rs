@@ -145,6 +145,8 @@ fn detect(survey: &Survey, is_wanted: &dyn Fn(Section) -> bool) -> Vec<Finding> 
     found.extend(of_probes.filter(|finding| is_wanted(finding.code.section())));
     if is_wanted(Section::Whole) {
         strategies::add(survey, &mut found);
+    } else if is_wanted(Section::ExEsdb) {
+        strategies::add_missing_store(survey, &mut found);
     }
     doubt::add_separation(survey, &mut found);
     for partition in found.iter_mut().filter(|it| it.code == Code::Partitioned) {

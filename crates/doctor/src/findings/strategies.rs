@@ -45,9 +45,14 @@ pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
     deferred.add_to(found, survey);
     let has_cause = found.iter().any(is_cause);
     found.extend(never_retrying(survey, has_cause));
+    add_missing_store(survey, found);
     if !survey.is_from_inside && !has_fault(found) {
         found.extend(survey.nodes.iter().filter_map(|node| alone(node, survey)));
     }
+}
+
+/// Adds that ExESDB's gateways run without a store, unless another fault may explain that.
+pub(super) fn add_missing_store(survey: &Survey, found: &mut Vec<Finding>) {
     if !has_fault(found) {
         found.extend(without_store(survey));
     }

@@ -21,8 +21,8 @@ pub struct Outline {
     commands: Vec<Named>,
     /// The procedure for restarts, if the advice needs one.
     restart: Vec<Item>,
-    /// What to do instead of all that if a member is gone for good. If there is such advice, the
-    /// `commands` belong to it.
+    /// The advice for a member that is gone for good. It replaces `own` and `restart`, and the
+    /// `commands` then belong to it.
     removal: Vec<Item>,
 }
 
@@ -38,15 +38,16 @@ impl Remedy {
         let (removal, own) = self.steps.0.iter().cloned().partition(is_removal);
         let (removal, mut own) = (Steps(removal), Steps(own));
         let warning = self.restart.warning.clone();
-        // Begin the advice for a member that is down with the warning, because a start loses events
-        // unless the writes have stopped. The procedure has a start of its own, so drop the other.
-        if !removal.is_empty() && warning.has(Role::JoinReference) {
+        // Remove the step that starts a member that is down, because the procedure does that.
+        let joins = warning.has(Role::JoinReference);
+        if !removal.is_empty() && joins {
             let start = own.0.iter().position(|step| step.effect == Effect::Joins);
             own.0.truncate(start.unwrap_or(own.0.len()));
         }
-        let sentences = match removal.is_empty() {
-            true => [own, warning],
-            false => [warning, own],
+        // Put the warning first, because a start loses events unless the writes have stopped.
+        let sentences = match joins || !removal.is_empty() {
+            true => [warning, own],
+            false => [own, warning],
         };
         let mut own = Steps::sentences(sentences.into_iter().filter(|steps| !steps.is_empty()));
         if !self.condition.is_empty() {
@@ -152,6 +153,15 @@ mod tests {
         let own = serde_json::to_value(remedy.outline().own).unwrap();
         let wait = "beamlink validate NODE --replicas N --wait 120 --env-file=env";
         assert_eq!(own[0][1], serde_json::json!({"command": wait}));
+    }
+
+    #[test]
+    fn the_writes_stop_before_any_step_that_starts_a_node() {
+        let mut remedy = Remedy::of(Code::NodeUnknown.steps());
+        remedy.restart.warning = passive("these steps").role(Role::JoinReference);
+        let own = text(&remedy.outline().own);
+        assert_eq!(own[0], "these steps");
+        assert!(own[1].starts_with("start the node"), "{own:?}");
     }
 
     /// The page said "start the node" before "stop the writes", and then showed `remove`.

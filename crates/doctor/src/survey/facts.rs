@@ -100,6 +100,11 @@ pub struct Interface {
 }
 
 impl Facts {
+    /// Returns whether the node has a visible or hidden connection to `peer`.
+    pub(crate) fn is_connected_to(&self, peer: &NodeName) -> bool {
+        self.nodes.contains(peer) || self.connections.iter().any(|(other, _)| other == peer)
+    }
+
     /// Returns whether it is a BEAM. Nodes of other kinds, such as beamlink, name another runtime or none.
     pub fn is_beam(&self) -> bool {
         self.machine.as_deref() == Some("BEAM")

@@ -81,8 +81,8 @@ impl Resolver<'_> {
         self.load_tls(node, any_host, false)
     }
 
-    /// Does the same for a visit to the one node of `plan`. If the options are read from that node
-    /// itself, their `crl_check` is only a warning.
+    /// Returns the TLS settings for a visit to the node of `plan`. If the options are read from
+    /// that node itself, their `crl_check` is only a warning.
     pub fn tls_of_visit(&mut self, plan: &Plan) -> Result<Option<Tls>, SettingsError> {
         let any_host = plan.takes_any_certificate();
         self.load_tls(Some(&plan.node()), any_host, plan.is_own_model())

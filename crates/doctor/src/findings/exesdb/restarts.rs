@@ -225,8 +225,9 @@ pub(super) fn new_directory() -> Steps {
     ))
 }
 
-/// Returns step 5. `is_whole` says whether step 3 has exported a store, and not its replicas. Those
-/// are only imported, because a replica that lags must not win the name of a stream.
+/// Returns step 5. `is_whole` says whether step 3 has exported a store, and not its replicas.
+/// Exports of replicas are imported, because a restore could replace a stream with the history of a
+/// replica that lags.
 pub(super) fn finish(
     sources: &[Source<'_>],
     is_whole: impl Fn(&str) -> bool,

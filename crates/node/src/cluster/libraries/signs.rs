@@ -40,7 +40,7 @@ pub struct Signs {
     pub rings: Vec<Ring>,
     /// The libraries with a ring whose state has an unknown shape.
     pub unreadable: Vec<Library>,
-    /// Such a ring of libring, if the guest is one of its nodes now.
+    /// An unreadable ring of libring that has the guest among its nodes now.
     pub unreadable_with_guest: Option<Ring>,
     /// Whether a router of Cachex would keep the guest if its cache started beside it.
     pub keeps_guest: bool,
@@ -212,7 +212,9 @@ impl Signs {
     /// Returns the warnings that even a guest which avoids libraries needs. `own` is its name.
     pub(in crate::cluster) fn doubts(&self, own: &NodeName) -> Vec<Warning> {
         let unreadable = self.unreadable.iter().copied();
-        let unreadable = unreadable.filter(|library| !library.ignores(own, false));
+        let with_guest = self.unreadable_with_guest.map(|ring| ring.library);
+        let unreadable = unreadable
+            .filter(|library| !library.ignores(own, false) || with_guest == Some(*library));
         let router = self.keeps_guest.then_some(Warning::CacheKeepsGuests);
         unreadable
             .map(Warning::CountsGuests)

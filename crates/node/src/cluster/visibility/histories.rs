@@ -41,7 +41,7 @@ const NEVER: Millis = 280_000;
 /// may hide.
 const PATIENT: Millis = 450_000;
 
-/// Seeds with what the first thousand lack: a hidden guest reappears beside ExESDB, a silent peer
+/// These seeds have rare situations: a hidden guest reappears beside ExESDB, a silent peer
 /// restarts during a question, and an avoided release restarts.
 const RARE: [u64; 3] = [1_410, 11_710, 20_545];
 
@@ -65,7 +65,8 @@ fn nothing_in_its_past_keeps_a_node_out_of_its_cluster() {
     }
 }
 
-/// It ignores the other rules, because a guest is late or stays out in about one history of 5,000.
+/// This test checks only the rules about ExESDB and libraries, because a guest is late or stays out
+/// in about one history of 5,000.
 #[test]
 #[ignore = "long"]
 fn no_history_from_a_random_seed_harms_exesdb_or_a_library() {

@@ -42,7 +42,7 @@ impl Runtime {
         self.0.first_connection.is_made.get() == Some(&true)
     }
 
-    /// Does the same, but first waits for as long as a connection is expected.
+    /// Waits for as long as a first connection is expected, and returns whether there has been one.
     pub(crate) async fn await_first_connection(&self) -> bool {
         let first = &self.0.first_connection;
         if let Some(deadline) = first.deadline.get()

@@ -632,7 +632,10 @@ fn a_loss_that_a_guest_reports_gives_the_restore_of_its_backup() {
         survey.losses.insert(guest.parse().unwrap(), vec![loss]);
         survey.nodes.push(Examined {
             node: "zz_maint_ours@there".parse().unwrap(),
-            facts: Some(Facts::default()),
+            facts: Some(Facts {
+                nodes: vec![name('a')],
+                ..Facts::default()
+            }),
             stores: None,
             ..survey.nodes[0].clone()
         });
@@ -647,6 +650,9 @@ fn a_loss_that_a_guest_reports_gives_the_restore_of_its_backup() {
     let of_one = remedy("a:a:a", "zz_maint_ours@there", true).unwrap();
     assert!(of_one.contains(&format!("{run} a@h --alone`")), "{of_one}");
     assert_eq!(remedy("a:a:a", "zz_maint_stranger@there", true), None);
+    // The guest is not connected to these nodes, so its backup may be that of another cluster.
+    assert_eq!(remedy("b:b:b", "zz_maint_ours@there", true), None);
+    assert_eq!(remedy("a:a:a b:b:b", "zz_maint_ours@there", false), None);
 }
 
 #[test]

@@ -55,8 +55,8 @@ impl State {
     /// Notes that `node` boots with this `library`, or that it does not.
     pub(super) fn note_boot(&mut self, now: Instant, node: &NodeName, library: Option<Library>) {
         self.boots.retain(|_, boot| boot.is_recent(now));
-        // Let the permission of an avoided node lapse if it boots. It has restarted since that
-        // answer, and is about to start its ring again.
+        // Let the permission of an avoided node lapse if it boots. It has restarted since it gave
+        // that permission, and is about to start its ring again.
         if library.is_some() && self.avoids(node) {
             self.lost(node);
         }
@@ -72,7 +72,8 @@ impl State {
         if self.phase != Phase::Waiting {
             self.obstacle = None;
         }
-        // Ask again at the next heartbeat. If the boot crashes, our own dial fails and waits 30 s.
+        // Forget the node's heartbeats, so that its next one leads to a new question. After a
+        // crashed boot, our own dial would fail, and be repeated only 30 s later.
         self.heard.remove(node);
         let confirmed = now;
         self.boots.insert(node.clone(), Boot { library, confirmed });
