@@ -177,7 +177,7 @@ impl Writer {
     }
 }
 
-/// Compacts the Raft log if writing so many records has made it large.
+/// Starts a compaction of the Raft log if writing so many records has made it large.
 pub(super) async fn compact_after(store: &impl Records, records: u64) {
     if records > LONGEST_LOG {
         store.compact().await;

@@ -19,9 +19,7 @@ use crate::eventstore::backup::format::{FormatError, Key, Record};
 use crate::eventstore::backup::input::read_blocking;
 use crate::eventstore::backup::paths::{Swap, identity};
 use crate::eventstore::backup::requests::{PAGE, Records};
-use crate::eventstore::backup::writer::{
-    BATCH, Batcher, Sender, Size, Writer, compact_after, read_ahead,
-};
+use crate::eventstore::backup::writer::{BATCH, Batcher, Sender, Size, Writer, read_ahead};
 use crate::eventstore::error::StoreError;
 use crate::term::Term;
 
@@ -91,7 +89,6 @@ pub(super) async fn apply(
         refused.for_each(|(key, _)| closed.insert(&key.stream));
         progress(done);
     }
-    compact_after(store, done).await;
     reading.await?;
     Ok(writer)
 }

@@ -25,6 +25,7 @@ use super::import::Imported;
 use super::input::read_blocking;
 use super::report::{self, Compared, RestorePlan, RestoreStage};
 use super::requests::Records;
+use super::writer::compact_after;
 use crate::eventstore::fetch::Limit;
 use apply::{Work, apply};
 use plan::{Plan, Winner};
@@ -101,11 +102,9 @@ pub(super) async fn restore(
     Box::pin(apply(store, &work, |done| progress(done, Some(total)))).await?;
     drop(work);
     report(RestoreStage::Comparing);
-    match plan(store, &files, Winner::Longest, &progress)
-        .await?
-        .plan
-        .len()
-    {
+    let again = plan(store, &files, Winner::Longest, &progress).await;
+    compact_after(store, total).await;
+    match again?.plan.len() {
         0 => Ok(*result),
         left => Err(BackupError::Unfinished { left, plan: result }),
     }
@@ -141,6 +140,7 @@ pub(super) async fn keep_both(
         } else {
             u64::MAX
         };
+        compact_after(store, left).await;
         imported.stored_events += writer.events;
         imported.stored_snapshots += writer.snapshots;
         imported.stored_is_lower_bound |= writer.is_lower_bound;
