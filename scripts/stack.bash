@@ -426,7 +426,7 @@ ${marks//.tar.unexported/.tar}
 A copy runs alone, so a likely cause is an application that needs another service to start, such as
 its database. Then run this in the checkout while the stack is up, with that service's container:
   bash -c '. scripts/stack.bash && export_copy \"\$@\"' - COPY.tar CONTAINER
-The next start imports the result. docs/EXESDB.md, section 8, has the details. To go on without
+The next start imports the result. stop-cluster.sh --help has the details. To go on without
 these copies, delete the files whose names also end in .unexported." >&2
     while read -r mark; do [ -s "$mark" ] || exit 1; done <<<"$marks"
     say "This is only a reminder: these nodes were down, and the majority's store was exported." >&2

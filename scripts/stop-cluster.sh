@@ -7,6 +7,24 @@
 # exports each replica, kills the nodes, and copies their volumes. Without any export, it removes
 # nothing.
 #
+# If the scripts cannot export their copy of a node's volume, they keep that copy, because it may
+# have events that the store lacks. Both scripts then name it at each run, and exit with 1.
+#
+# They exit with 0 instead if that node was already down, and they have exported the store from a
+# majority of the nodes that had a leader. That export has all events of the common store. But if
+# the node had run a separate store before it went down, the events of that store are only in the
+# copy.
+#
+# To get the events of a copy, start the stack with an image that can read it. Then export the copy,
+# and run the start script again, which imports that export:
+#
+#   bash -c '. scripts/stack.bash && export_copy "$@"' - COPY.tar CONTAINER...
+#
+# The copy runs in a network of its own, so an application that needs another service, such as its
+# database, does not start there. Name the containers of those services, or none if it needs none.
+# They join that network during the export, and the application can write to them as at any start.
+# To give up a copy, delete the file beside it whose name ends in `.unexported`.
+#
 #   --volumes   delete the data: export nothing, and remove the volumes, exports and copies
 #
 # Variable: EX_ESDB_EXPORTS, the directory of the exports (~/.local/state/beamlink/ex-esdb-exports).

@@ -1,5 +1,7 @@
 # Runs the tiers of CONTRIBUTING.md, which also says which steps are untested. A push to main runs
-# only the first. That job and the part `ci` use libcluster and phoenix_pubsub from Hex.
+# only the first, and a pull request also runs .ci/run. Both use libcluster and phoenix_pubsub from
+# Hex. The weekly run adds the parts of --all, as does the label "all tests" on a pull request. It
+# also runs the first tier with the newest Rust, OTP, Elixir and Hex packages.
 name: test
 
 on:

@@ -1,7 +1,21 @@
 //! Traces each lost connection between real nodes, and each reset of a store, to its cause.
 //!
 //! A cause counts only if the history of the run shows it at the right nodes and at the right time.
-//! All times are milliseconds of the system's clock.
+//! All times are milliseconds of the system's clock. A lost connection can have these causes:
+//!
+//! - A node was stopped or killed. The connection existed at that step, and was lost soon after.
+//! - A node was frozen or cut off. The fault affected these two nodes for at least half of
+//!   `net_ticktime`, and the connection was lost during it or soon after.
+//! - `global` prevented overlapping partitions. It logged that it disconnects these two nodes, and
+//!   real nodes had a fault before. One log line explains one loss.
+//! - The handshake was too slow. One of the two nodes had a tick timeout less than half of
+//!   `net_ticktime` after its `nodeup`.
+//!
+//! "Soon" means within `net_ticktime` plus 10 s.
+//!
+//! The scenarios set `net_ticktime` to 4 s, so their nodes load the modules of TLS at boot, which
+//! would otherwise slow the first handshake. With the default of 60 s no handshake is too slow,
+//! because OTP gives it up after 7 s.
 
 use std::collections::BTreeMap;
 

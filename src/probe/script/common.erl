@@ -3,6 +3,19 @@
 % Evaluated code is slow. Only compiled functions and match specifications run for each process.
 % scripts/parse-erlang.escript replaces each ets:fun2ms/1 with its match specification.
 %
+% No list of the scripts grows with the node, except those that the VM returns whole, such as
+% `processes()` or the links of one process. `FoldParts` reads these 1,000 at a time. A result keeps
+% the greatest entries, or a `Subset` that is chosen by hash, and `Skip` notes what is missing.
+%
+% Some questions grow with the process that is asked, such as `memory`. Ask them through `Ask`,
+% `AskSizes` or `AskMemory`, and copy links or monitors only after `WithFewLinks`.
+%
+% A trace session must never lose its last handle, or OTP 28 and 29 can crash. A script gives the
+% session to the job's guard before it enables anything.
+%
+% Asking changes the answer. Some items of `process_info/2` wake a process and cost it a reduction.
+% The judges allow for that in named constants, which a new question may have to raise.
+%
 % It is given this variable:
 %   OnExit  sets the fun that the guard calls at the end
 
