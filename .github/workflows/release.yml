@@ -1,7 +1,15 @@
 # Runs scripts/release on each system, and attaches the files to a draft release of the tag.
 # A run that is started by hand is a rehearsal: it needs no tag, and creates no draft.
 #
-# The macOS binaries are not notarized. CONTRIBUTING.md says which steps are untested.
+# The macOS binaries are not notarized. These parts of both workflows are untested:
+#
+# - GitHub's runners, Ubuntu, and the steps that use an action or `rustup`.
+# - The tests inside a Docker container, where the job `higher-tiers` runs them.
+# - Downloads from the public Hex repository. `FIXTURE_HEX=1` is tested only with a local repository
+#   that has libcluster 3.5.0 and phoenix_pubsub 2.2.0.
+# - The builds for arm64 and macOS.
+# - The uploads by `gh release create` and `cargo publish`. The latter is tested only with
+#   `--dry-run --no-verify`.
 name: release
 
 on:

@@ -1,4 +1,4 @@
-# Runs the tiers of CONTRIBUTING.md, which also says which steps are untested. A push to main runs
+# Runs the tiers of CONTRIBUTING.md; release.yml says which steps are untested. A push to main runs
 # only the first, and a pull request also runs .ci/run. Both use libcluster and phoenix_pubsub from
 # Hex. The weekly run adds the parts of --all, as does the label "all tests" on a pull request. It
 # also runs the first tier with the newest Rust, OTP, Elixir and Hex packages.

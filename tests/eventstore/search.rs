@@ -94,8 +94,10 @@ fn a_write_refuses_a_lone_node_that_the_search_has_chosen() {
         command.env("BEAMLINK_NO_GOSSIP", "true");
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
         let said = output(command.spawn_guarded().unwrap(), 17);
-        let named = "`beamlink events append --timeout 60 --node lone@localhost -- 'a b' paid`";
-        assert!(said.contains(named), "{said}");
+        let cookie = r#"--cookie="${RELEASE_COOKIE:?set it to the cookie}""#;
+        let flags = format!("--timeout 60 --node lone@localhost {cookie}");
+        let named = format!("`beamlink events append {flags} -- 'a b' paid`");
+        assert!(said.contains(&named), "{said}");
     });
 }
 

@@ -1,6 +1,14 @@
 //! Calls from Elixir to native code: a supervised beamlink program beside a NIF, a port, a C node and HTTP.
 //!
 //! Only the OTP in `PATH` takes part. The C programs are compiled with the files of `erlang-dev`.
+//!
+//! The figures of the others are lower bounds:
+//!
+//! - The NIF is written in C and converts nothing. Its figure includes reading the clock.
+//! - The port uses `{:packet, 4}` and `term_to_binary`. No GenServer is in between.
+//! - The C node answers a plain message without decoding the term.
+//! - HTTP carries `term_to_binary` over one open connection on loopback, without a client library,
+//!   a framework or JSON.
 
 use std::path::Path;
 use std::process::Command;

@@ -38,7 +38,7 @@ impl Remedy {
         let (removal, own) = self.steps.0.iter().cloned().partition(is_removal);
         let (removal, mut own) = (Steps(removal), Steps(own));
         let warning = self.restart.warning.clone();
-        // Remove the step that starts a member that is down, because the procedure does that.
+        // Remove the step that says to start the member, because the procedure starts it.
         let joins = warning.has(Role::JoinReference);
         if !removal.is_empty() && joins {
             let start = own.0.iter().position(|step| step.effect == Effect::Joins);

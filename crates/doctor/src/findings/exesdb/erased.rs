@@ -8,7 +8,8 @@ use crate::cluster::exesdb::store::Judgement;
 use crate::code::{Code, restore};
 use crate::finding::Finding;
 use crate::findings::majority::subject;
-use crate::survey::{Loss, Services};
+use crate::remedy::passive;
+use crate::survey::{Examined, Loss, Services, Survey};
 
 /// A guest, and a loss that it knows of.
 pub(super) type Report<'a> = (&'a NodeName, &'a Loss);
@@ -54,6 +55,30 @@ pub fn erased_stores<'a>(
     let stores = stores.iter();
     let erased = stores.filter(|(store, judgement)| is_erased(store, judgement, services));
     erased.map(|(store, _)| *store).collect()
+}
+
+/// Returns whether `guest` is connected to each side of a store, or to any BEAM if none runs that
+/// store. Otherwise its backup may be of another cluster, and must not be restored into this one.
+pub(super) fn is_in_cluster(guest: &NodeName, store: Option<&Judgement>, survey: &Survey) -> bool {
+    // Take the word of the BEAMs, because a hidden guest lists no node.
+    let beams = || survey.nodes.iter().filter(|node| node.is_answering_beam());
+    let has_guest = |beam: &&Examined| beam.facts.iter().any(|facts| facts.is_connected_to(guest));
+    let hosts = Vec::from_iter(beams().filter(has_guest).map(|beam| &beam.node));
+    let mut sides = store.into_iter().flat_map(|store| &store.sides);
+    let is_on_each_side = sides.all(|side| side.nodes.iter().any(|node| hosts.contains(&node)));
+    survey.is_from_inside || beams().next().is_none() || !hosts.is_empty() && is_on_each_side
+}
+
+/// Returns the hint for a loss that is reported by a guest which may belong to another cluster.
+pub(super) fn of_unconnected((guest, loss): Report<'_>) -> Finding {
+    let seen = format!(
+        "this guest has seen a store {} lose events, but is not connected to these nodes",
+        loss.store
+    );
+    Finding::new(Code::StoreErased, subject(vec![guest.clone()]), seen)
+        .means("the store may be that of another cluster")
+        .advise(passive("run the doctor again when the guest is connected"))
+        .hint()
 }
 
 /// Returns a finding for each store that has lost its remembered events, or is in `reports`.

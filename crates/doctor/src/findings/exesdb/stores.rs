@@ -159,25 +159,19 @@ pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
     with_losses(all, services, &[])
 }
 
-/// Returns the findings about stores, with the losses that the guests of this cluster know of.
+/// Returns the findings about stores, with the losses that guests know of.
 pub(crate) fn of_survey(survey: &Survey) -> Vec<Finding> {
     let judgements = judgements(&survey.nodes, &survey.services);
-    // Believe a guest only if it is connected to each side of the store. Another cluster may have a
-    // store of the same name, whose backup must not be restored into this one.
-    let is_beside = |guest: &Examined, store: &str| {
-        let is_connected = |node| guest.facts.iter().any(|own| own.is_connected_to(node));
-        let mut sides = judgements
-            .get(store)
-            .into_iter()
-            .flat_map(|store| &store.sides);
-        survey.is_from_inside || sides.all(|side| side.nodes.iter().any(is_connected))
-    };
     let losses = survey.nodes.iter().flat_map(|guest| {
         let losses = survey.losses.get(&guest.node).into_iter().flatten();
-        let losses = losses.filter(|loss| is_beside(guest, &loss.store));
         losses.map(|loss| (&guest.node, loss))
     });
-    with_losses(&survey.nodes, &survey.services, &Vec::from_iter(losses))
+    let (ours, foreign): (Vec<_>, Vec<_>) = losses.partition(|(guest, loss)| {
+        erased::is_in_cluster(guest, judgements.get(loss.store.as_str()), survey)
+    });
+    let mut found = with_losses(&survey.nodes, &survey.services, &ours);
+    found.extend(foreign.into_iter().map(erased::of_unconnected));
+    found
 }
 
 fn with_losses(

@@ -23,7 +23,7 @@ pub struct Imported {
     /// for example after a timeout, records from its first attempt look as if they existed before.
     pub stored_is_lower_bound: bool,
     /// The number of streams that have events [under another name](super::Backup::keep_both), plus
-    /// that of the snapshots which have another name although their stream has kept its own.
+    /// the number of snapshots that have another name although their stream has kept its own.
     pub renamed: u64,
 }
 

@@ -50,7 +50,7 @@ fn a_setting_for_the_next_start_comes_with_precautions_beside_exesdb() {
         if code.remedy().contains("next start") {
             let remedy = remedy(*code, &["ex_esdb", "ex_esdb_gater"]);
             assert!(
-                remedy.contains("section 6 of docs/EXESDB.md"),
+                remedy.contains("docs/guides/operate-exesdb.md"),
                 "{code}: {remedy}"
             );
         }

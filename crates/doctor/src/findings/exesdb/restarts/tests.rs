@@ -104,7 +104,7 @@ fn a_wait_without_a_number_of_replicas_also_asks_for_the_doctor() {
 
 /// The steps once saved only the first store, and the restart erased the other.
 #[test]
-fn each_store_is_exported_compared_and_imported() {
+fn each_store_is_exported_and_restored() {
     for (views, wait) in [
         ("a:a:a c:c:c", "validate a@h c@h --replicas 1 --wait 120"),
         ("a:ab:a c:c:c b:ab:a", "validate a@h b@h c@h --wait 120"),
@@ -122,7 +122,7 @@ fn each_store_is_exported_compared_and_imported() {
         assert_eq!(commands(&steps[3])[0], wait);
         let stores = commands(&steps[4]).into_iter();
         let stores = Vec::from_iter(stores.map(|command| command.contains("--store s ")));
-        assert_eq!(stores, [true, true, false, false]);
+        assert_eq!(stores, [true, false]);
     }
 }
 

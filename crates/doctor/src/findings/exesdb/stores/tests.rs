@@ -633,12 +633,24 @@ fn a_loss_that_a_guest_reports_gives_the_restore_of_its_backup() {
         survey.nodes.push(Examined {
             node: "zz_maint_ours@there".parse().unwrap(),
             facts: Some(Facts {
-                nodes: vec![name('a')],
+                machine: Some("beamlink".to_owned()),
                 ..Facts::default()
             }),
             stores: None,
             ..survey.nodes[0].clone()
         });
+        // Only the node `a` has a connection to the guest, and it is hidden.
+        for node in survey
+            .nodes
+            .iter_mut()
+            .filter(|node| node.node == name('a'))
+        {
+            let connection = (
+                "zz_maint_ours@there".parse().unwrap(),
+                [192, 0, 2, 1].into(),
+            );
+            node.facts.as_mut().unwrap().connections.push(connection);
+        }
         let mut found = of_survey(&survey).into_iter();
         let erased = found.find(|finding| finding.code == Code::StoreErased);
         erased.map(|finding| finding.remedy)
@@ -651,8 +663,10 @@ fn a_loss_that_a_guest_reports_gives_the_restore_of_its_backup() {
     assert!(of_one.contains(&format!("{run} a@h --alone`")), "{of_one}");
     assert_eq!(remedy("a:a:a", "zz_maint_stranger@there", true), None);
     // The guest is not connected to these nodes, so its backup may be that of another cluster.
-    assert_eq!(remedy("b:b:b", "zz_maint_ours@there", true), None);
-    assert_eq!(remedy("a:a:a b:b:b", "zz_maint_ours@there", false), None);
+    for views in ["b:b:b", "a:a:a b:b:b"] {
+        let hint = remedy(views, "zz_maint_ours@there", false).unwrap();
+        assert_eq!(hint, "run the doctor again when the guest is connected");
+    }
 }
 
 #[test]

@@ -199,10 +199,10 @@ impl Copier {
         differences.for_each(|key| self.rereads.add_suspect(key));
     }
 
-    /// Reads a page of a continued file's events again, unless other records are waiting. Any of
+    /// Reads a page of a continued file's events again, unless the last page is still due. Any of
     /// them may have been overwritten while the backup was down.
     fn reread_unchecked(&mut self) {
-        let is_idle = !self.is_behind() && self.rereads.due().next().is_none();
+        let is_idle = self.rereads.due().next().is_none();
         let Some(next) = self.unchecked.take_if(|_| is_idle) else {
             return;
         };

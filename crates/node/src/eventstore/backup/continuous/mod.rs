@@ -8,13 +8,13 @@ mod copier;
 mod correction;
 mod files;
 mod follower;
-#[cfg(test)]
-mod histories;
 mod leader;
 mod lock;
 mod older;
 mod rereads;
 mod status;
+#[cfg(test)]
+mod tests;
 mod thread;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -189,8 +189,8 @@ async fn move_snapshots(
 /// Replaces events of one stream. Returns `false` if the stream has changed since it was planned.
 ///
 /// The copies of the stored events are part of the same command, because an interruption could
-/// otherwise leave them in both streams. They go ahead only if the command would exceed twice the
-/// bytes of an append, or the limit of a message.
+/// otherwise leave them in both streams. They are written first, in separate commands, only if that
+/// one would exceed twice the bytes of an append, or the limit of a message.
 async fn replace(
     store: &impl Records,
     work: &Arc<Work>,

@@ -121,7 +121,7 @@ pub(super) async fn keep_both(
         ..Imported::default()
     };
     let (files, mut attempts) = (Arc::from([file]), 0..ATTEMPTS);
-    let mut useless_from = u64::MAX;
+    let mut left_before = u64::MAX;
     loop {
         let work = plan(store, &files, Winner::Stored, |_, _| {}).await?;
         imported.renamed = imported.renamed.max(work.plan.renamed);
@@ -129,13 +129,14 @@ pub(super) async fn keep_both(
         if left == 0 {
             return Ok(imported);
         }
-        // Stop if writes that the store took have not helped, because more would only add copies.
-        if attempts.next().is_none() || left >= useless_from {
+        // Stop if the last attempt met no obstacle and has left as many records, because another one
+        // would only add copies.
+        if attempts.next().is_none() || left >= left_before {
             let plan = Box::new(plan.clone());
             return Err(BackupError::Unfinished { left, plan });
         }
         let writer = Box::pin(apply(store, &work, |done| progress(done, Some(left)))).await?;
-        useless_from = if writer.obstacles.is_empty() {
+        left_before = if writer.obstacles.is_empty() {
             left
         } else {
             u64::MAX

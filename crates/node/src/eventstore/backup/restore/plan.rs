@@ -71,8 +71,8 @@ pub(super) struct Plan {
     /// The runs into conflict streams.
     pub(super) copies: Vec<Run>,
     pub(super) report: RestorePlan,
-    /// The number of streams whose saved events get another name, plus that of the snapshots which
-    /// get another name although their stream keeps its own.
+    /// The number of streams whose saved events get another name, plus the number of snapshots
+    /// that get another name although their stream keeps its own.
     pub(super) renamed: u64,
 }
 
@@ -379,7 +379,7 @@ impl<'a> Planner<'a, '_> {
         };
         // Allow the events that another history of the file has at the same versions. 0.3.0 has put
         // whole histories into conflict streams, and those stay as they are. Leave out each stream
-        // that begins with `events`, because the conflict stream would vouch for itself.
+        // that begins with `events`, such as this one, because it would allow all of them.
         let others = self
             .family(Some(file))
             .filter(|other| !other.starts_with(events));

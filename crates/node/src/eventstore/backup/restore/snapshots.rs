@@ -76,7 +76,7 @@ impl<'a> After<'a> {
     }
 }
 
-/// The number of events with which each stream of one table begins as the restored store does.
+/// For each stream of one table, how many of its first events the restored store shares.
 #[derive(Default)]
 struct Forks<'a>(BTreeMap<&'a Term, usize>);
 

@@ -384,11 +384,15 @@ fn an_event_that_was_overwritten_while_the_backup_was_down_is_saved_after_its_st
     world.cluster.overwrite("a", 20);
     world.cluster.overwrite("b", 650);
     world.restart();
-    world.settle();
+    // The store gets an event in each round, which must not hold the comparison up.
+    for _ in 0..8 {
+        world.cluster.append("c", 1);
+        world.round().unwrap();
+    }
     assert_eq!(world.lacking(), [Some(0), Some(2)]);
     assert_eq!(
         (world.names().as_str(), world.saved().len()),
-        ("1.events", 1402)
+        ("1.events", 1410)
     );
 }
 
