@@ -28,7 +28,6 @@ pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
     for streams in [100, plan.of(20_000)] {
         rows.extend(measure_with(lab, plan, streams)?);
     }
-    rows.extend(super::restore::measure(lab, plan)?);
     Ok(rows.into())
 }
 

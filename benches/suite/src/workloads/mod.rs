@@ -134,6 +134,11 @@ pub(crate) const GROUPS: &[Group] = &[
         measure: backup::measure,
     },
     Group {
+        name: "restore",
+        title: "A restore",
+        measure: restore::measure,
+    },
+    Group {
         name: "tls",
         title: "Over TLS",
         measure: tls::measure,

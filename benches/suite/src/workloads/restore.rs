@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use interop::EventStore;
 
-use super::Plan;
 use super::backup::{call, fill};
+use super::{Measured, Plan};
 use crate::cores::{self, FAR, NEAR};
 use crate::failure::Failure;
 use crate::lab::{COOKIE, Lab};
@@ -20,9 +20,9 @@ const QUIET: Duration = Duration::from_secs(10);
 const IMPORT: &str = "`import` of 0.3.0";
 
 /// Returns no rows for the stand-in, which has neither a Raft log on a disk nor triggers.
-pub(super) fn measure(lab: &Lab, plan: Plan) -> Result<Vec<Row>, Failure> {
+pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
     if !EventStore::is_chosen() {
-        return Ok(Vec::new());
+        return Ok(Vec::new().into());
     }
     let (epmd, events) = (lab.epmd.port(), plan.of(EVENTS));
     let mut store = cores::on(FAR, || EventStore::start(COOKIE, epmd))?;
@@ -57,7 +57,7 @@ pub(super) fn measure(lab: &Lab, plan: Plan) -> Result<Vec<Row>, Failure> {
     let mut rows = Vec::new();
     for (triggers, has_triggers, ratio) in [("without", false, 4.0), ("with", true, 1.7)] {
         let mut cells = Cells::default();
-        // One round is enough, because each import takes about a minute.
+        // One round is enough, because the imports of 0.3.0 take up to half a minute.
         for (contender, program, action, wait) in contenders {
             // Turn the trigger off first, because it crashes the store if a stream is deleted.
             call(member, "Fixture.EventStore.Triggers.set(false)")?;
@@ -71,7 +71,7 @@ pub(super) fn measure(lab: &Lab, plan: Plan) -> Result<Vec<Row>, Failure> {
         }
         let name = format!("a restore of {events} events, {triggers} ExESDB's triggers");
         let targets = vec![Target::at_least(ratio).times([IMPORT])];
-        rows.push(Row::new("backup", name, "events/s", cells, targets));
+        rows.push(Row::new("restore", name, "events/s", cells, targets));
     }
-    Ok(rows)
+    Ok(rows.into())
 }
