@@ -66,6 +66,8 @@ pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
                 member,
                 &format!("Fixture.EventStore.Triggers.set({has_triggers})"),
             )?;
+            // Let the members finish the work of the last contender.
+            std::thread::sleep(Duration::from_secs(3));
             let time = run(program, action)?.saturating_sub(wait);
             cells.add(contender, events as f64 / time.as_secs_f64());
         }

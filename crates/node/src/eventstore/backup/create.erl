@@ -1,7 +1,10 @@
 %% Creates in one transaction those of `Values` that do not exist at their `Paths`. `Patterns` are
-%% the same paths, with the conditions for creating them. Returns {Created, Raced, Left}. `Raced`
-%% says whether a record appeared while it was being created. `Left` has {Index, differs | missing}
-%% for each record that the store does not have afterwards, in the order of the indexes.
+%% the same paths, with the conditions for creating them. `Firsts` are those of `Paths` that do not
+%% continue the one before.
+%%
+%% Returns {Created, Raced, Left}. `Raced` says whether a record appeared while it was being
+%% created. `Left` has {Index, differs | missing} for each record that the store does not have
+%% afterwards, in the order of the indexes.
 %%
 %% The transactions consist of exported functions, as in `append.erl`. `Store` is the id of the
 %% store, and `Timeout` is in milliseconds.
@@ -20,9 +23,9 @@ Compare = fun(Records) ->
 end,
 All = lists:zip3(lists:zip(lists:seq(0, length(Paths) - 1), Paths), Patterns, Values),
 %% Ask first whether any record exists. Usually none does, and then only compiled code runs for
-%% each record.
+%% each record. It is enough to ask for `Firsts`, because a stream has no gaps.
 {Skipped, New} =
-    case lists:member(true, Run(fun lists:map/2, [fun khepri_tx:exists/1, Paths], ro)) of
+    case lists:member(true, Run(fun lists:map/2, [fun khepri_tx:exists/1, Firsts], ro)) of
         false -> {[], All};
         true ->
             Unlike = Compare(All),

@@ -81,20 +81,31 @@ fn has_event(value: &Term) -> Term {
     Term::tuple([tag, pattern, Term::list(guards), compiled])
 }
 
+/// Returns the record before `records[index]`, if it is the previous event of the same stream.
+fn predecessor(records: &[Record], index: usize) -> Option<&Record> {
+    let before = records[..index].last();
+    before.filter(|before| records[index].key.continues(&before.key))
+}
+
+/// Returns the path of each record that has no predecessor in `records`.
+pub(super) fn firsts(records: &[Record]) -> impl Iterator<Item = Term> {
+    let indexes = (0..records.len()).filter(|index| predecessor(records, *index).is_none());
+    indexes.map(|index| path(&records[index].key))
+}
+
 /// Returns the parts of a path that creates `records[index]`. An event is created only at the end
 /// of its stream, and only after the record before it in `records`, if that is its predecessor.
 fn creation(records: &[Record], index: usize) -> Vec<Term> {
     let key = &records[index].key;
-    let is_later = key.source.is_none() && key.version > 0;
-    let on_stream = Vec::from_iter(is_later.then(|| has_length(key.version)));
+    let before = predecessor(records, index);
+    // Check the length only without a predecessor. A free place after one is the end of the stream.
+    let needs_length = key.source.is_none() && key.version > 0 && before.is_none();
+    let on_stream = Vec::from_iter(needs_length.then(|| has_length(key.version)));
     let is_absent = Term::tuple([Term::atom("if_node_exists"), false.into()]);
     let mut parts = parts(key, on_stream, vec![is_absent]);
-    let before = records[..index].last();
-    if let Some(before) = before.filter(|before| key.continues(&before.key)) {
-        parts.splice(
-            2..2,
-            [entry(&before.key, vec![has_event(&before.value)]), PARENT],
-        );
+    if let Some(before) = before {
+        let visit = [entry(&before.key, vec![has_event(&before.value)]), PARENT];
+        parts.splice(2..2, visit);
     }
     parts
 }

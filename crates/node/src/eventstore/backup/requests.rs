@@ -171,13 +171,17 @@ async fn has(store: &impl Records, record: &Record) -> Result<bool, StoreError> 
 }
 
 impl Store {
-    /// Runs a script on the leader. Also returns whether it was sent more than once.
-    async fn write<T: DeserializeOwned>(&self, script: Script) -> Result<(T, bool), StoreError> {
+    /// Runs a script on the leader. Also returns whether it was sent more than once. It builds the
+    /// script for each attempt, because keeping a copy for a retry would slow every request.
+    async fn write<T: DeserializeOwned>(
+        &self,
+        script: impl Fn() -> Script,
+    ) -> Result<(T, bool), StoreError> {
         let (script, is_sent) = (&script, &AtomicBool::new(false));
         let request = self.on_leader(|leader| async move {
             self.shared.locator.check_writing(&leader.node)?;
             let is_repeated = is_sent.swap(true, Ordering::Relaxed);
-            Ok((leader.evaluate(script.clone()).await?, is_repeated))
+            Ok((leader.evaluate(script()).await?, is_repeated))
         });
         let answer = request.await?;
         self.wait_for_triggers().await;
@@ -221,11 +225,14 @@ impl Records for Store {
     }
 
     async fn create(&self, records: &[Record]) -> Result<Created, StoreError> {
-        let plain = records.iter().map(|record| path(&record.key));
-        let script = Script::new(include_bytes!("create.etf"))
-            .bind("Paths", Term::list(plain))
-            .bind("Patterns", Term::list(paths::creations(records)))
-            .bind("Values", values(records));
+        let script = || {
+            let plain = records.iter().map(|record| path(&record.key));
+            Script::new(include_bytes!("create.etf"))
+                .bind("Paths", Term::list(plain))
+                .bind("Firsts", Term::list(paths::firsts(records)))
+                .bind("Patterns", Term::list(paths::creations(records)))
+                .bind("Values", values(records))
+        };
         let ((count, raced, left), is_repeated): ((u64, bool, Vec<_>), _) =
             self.write(script).await?;
         let has_existed = count + (left.len() as u64) < records.len() as u64;
@@ -243,12 +250,12 @@ impl Records for Store {
         length: u64,
     ) -> Result<bool, StoreError> {
         let new = || swaps.iter().map(|swap| &swap.new);
-        let script = Script::new(include_bytes!("replace.etf"))
-            .bind(
-                "Patterns",
-                Term::list(paths::replacement(copies, swaps, length)),
-            )
-            .bind("Values", values(copies.iter().chain(new())));
+        let script = || {
+            let patterns = paths::replacement(copies, swaps, length);
+            Script::new(include_bytes!("replace.etf"))
+                .bind("Patterns", Term::list(patterns))
+                .bind("Values", values(copies.iter().chain(new())))
+        };
         match (self.write(script).await?, new().next_back()) {
             // Look at the stream after a repeated request, whose first attempt may have succeeded.
             ((false, true), Some(last)) => has(self, last).await,
@@ -257,10 +264,11 @@ impl Records for Store {
     }
 
     async fn delete(&self, snapshots: &[(Key, u64)]) -> Result<(), StoreError> {
-        let snapshots = snapshots.iter();
-        let patterns = snapshots.map(|(key, revision)| paths::unchanged(key, *revision));
-        let script = Script::new(include_bytes!("delete.etf"));
-        let script = script.bind("Patterns", Term::list(patterns));
+        let script = || {
+            let snapshots = snapshots.iter();
+            let patterns = snapshots.map(|(key, revision)| paths::unchanged(key, *revision));
+            Script::new(include_bytes!("delete.etf")).bind("Patterns", Term::list(patterns))
+        };
         self.write::<bool>(script).await.map(drop)
     }
 

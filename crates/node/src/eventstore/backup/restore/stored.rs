@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use foldhash::HashMap;
+use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 
 use super::saved::SavedFile;
 use crate::eventstore::backup::conflicts::{family, fingerprint, is_conflict};
@@ -100,17 +101,19 @@ impl<S: Records, P: Fn(u64, Option<u64>)> Reading<'_, S, P> {
             .into_iter()
             .flat_map(events)
             .chain(snapshots.iter().map(key));
-        let mut page = Vec::new();
-        loop {
-            page.extend(keys.by_ref().take(PAGE - page.len()));
-            if page.is_empty() {
-                return Ok(());
-            }
-            let values = self.store.fetch(&page).await?;
-            self.done += values.len() as u64;
-            for (key, value) in page.drain(..values.len()).zip(values) {
-                match value {
-                    Some(value) => self.add(&key, &value),
+        let pages = std::iter::from_fn(|| {
+            Some(Vec::from_iter(keys.by_ref().take(PAGE))).filter(|page| !page.is_empty())
+        });
+        // Ask for the next page at once, so that the leader reads it while this one is decoded.
+        let store = self.store;
+        let mut pages = stream::iter(pages)
+            .map(|page| fingerprints(store, page))
+            .buffered(2);
+        while let Some(page) = pages.try_next().await? {
+            self.done += page.len() as u64;
+            for (key, found) in page {
+                match found {
+                    Some((hash, time)) => self.add(&key, hash, time),
                     // Skip a snapshot that has disappeared, because applications delete snapshots.
                     None if key.source.is_some() => {}
                     None => return Err(BackupError::Reset(key.to_string())),
@@ -118,18 +121,35 @@ impl<S: Records, P: Fn(u64, Option<u64>)> Reading<'_, S, P> {
             }
             (self.progress)(self.done, Some(total));
         }
+        Ok(())
     }
 
-    fn add(&mut self, key: &Key, value: &Term) {
-        let hash = fingerprint(key, value);
+    fn add(&mut self, key: &Key, hash: u64, time: Option<i64>) {
         self.stored.fingerprints.insert(key, hash);
         let mut saved = self.files.iter().map(|file| file.fingerprints.event(key));
         if saved.any(|saved| saved.is_some_and(|saved| saved != hash)) {
-            self.stored
-                .times
-                .extend(created(value).map(|time| (hash, time)));
+            self.stored.times.extend(time.map(|time| (hash, time)));
         }
     }
+}
+
+/// The fingerprint and the creation time of a record, or `None` if the store does not have it.
+type Found = Option<(u64, Option<i64>)>;
+
+/// Reads the records at `keys`, in as many requests as their size needs.
+async fn fingerprints(
+    store: &impl Records,
+    keys: Vec<Key>,
+) -> Result<Vec<(Key, Found)>, BackupError> {
+    let mut found = Vec::new();
+    while let left @ [_, ..] = &keys[found.len()..] {
+        let values = left.iter().zip(store.fetch(left).await?);
+        found
+            .extend(values.map(|(key, value)| {
+                value.map(|value| (fingerprint(key, &value), created(&value)))
+            }));
+    }
+    Ok(Vec::from_iter(keys.into_iter().zip(found)))
 }
 
 fn events((stream, versions): (&Term, Range<u64>)) -> impl Iterator<Item = Key> {
