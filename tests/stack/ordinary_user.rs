@@ -110,7 +110,11 @@ fn the_guide_works_without_root_and_after_sudo() {
     let start = format!("{start} --nodes 1");
     user.sudo(&start).succeeds();
     assert!(!user.has_the_event());
-    with_function("beamlink events import store.events").succeeds();
+    // The only node is alone in its store, so the import needs the command of its refusal.
+    let import = "beamlink events import store.events";
+    let named = format!("{import} --node ex_esdb@node0");
+    assert!(with_function(import).fails(17).contains(&named));
+    with_function(&named).succeeds();
     user.run(STOP).succeeds();
     user.sudo(&format!("{start} && {STOP}")).succeeds();
     user.run(&start).succeeds();
