@@ -34,7 +34,10 @@ pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
 fn measure_with(lab: &Lab, plan: Plan, streams: usize) -> Result<[Row; 2], Failure> {
     let (epmd, events) = (lab.epmd.port(), plan.of(EVENTS));
     let mut store = cores::on(FAR, || EventStore::start(COOKIE, epmd))?;
-    fill(&mut store.members[0], events, streams)?;
+    fill(&mut store, events, streams)?;
+    if store.is_real() {
+        set_triggers(&mut store.members[0], true)?;
+    }
     let mut gateway = cores::on(NEAR, || store.gateway());
     let (directory, peer) = (tempfile::tempdir()?, store.members[0].name());
     let program = lab.programs.beamlink()?;
@@ -106,8 +109,28 @@ fn measure_with(lab: &Lab, plan: Plan, streams: usize) -> Result<[Row; 2], Failu
     ])
 }
 
-/// Stores so many events, in turn in so many streams.
-pub(super) fn fill(member: &mut BeamNode, events: usize, streams: usize) -> Result<(), Failure> {
+/// Lets the real ExESDB's trigger run for each new event, or for none.
+pub(super) fn set_triggers(member: &mut BeamNode, is_active: bool) -> Result<(), Failure> {
+    call(
+        member,
+        &format!("Fixture.EventStore.Triggers.set({is_active})"),
+    )
+}
+
+/// Stores so many events, in turn in so many streams. It turns the real ExESDB's trigger off first,
+/// whose queue would otherwise block the store for minutes.
+pub(super) fn fill(store: &mut EventStore, events: usize, streams: usize) -> Result<(), Failure> {
+    if store.is_real() {
+        for member in &mut store.members {
+            call(member, "Fixture.EventStore.Triggers.take_over()")?;
+            call(
+                member,
+                ":logger.set_module_level(:khepri_event_handler, :none)",
+            )?;
+        }
+        set_triggers(&mut store.members[0], false)?;
+    }
+    let member = &mut store.members[0];
     (0..events).step_by(BATCH).try_for_each(|first| {
         let last = events.min(first + BATCH) - 1;
         call(member, &format!("fill({first}..{last}, {streams})"))

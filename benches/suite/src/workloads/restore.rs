@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use interop::EventStore;
 
-use super::backup::{call, fill};
+use super::backup::{call, fill, set_triggers};
 use super::{Measured, Plan};
 use crate::cores::{self, FAR, NEAR};
 use crate::failure::Failure;
@@ -26,13 +26,7 @@ pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
     }
     let (epmd, events) = (lab.epmd.port(), plan.of(EVENTS));
     let mut store = cores::on(FAR, || EventStore::start(COOKIE, epmd))?;
-    for member in &mut store.members {
-        call(member, "Fixture.EventStore.Triggers.take_over()")?;
-        call(
-            member,
-            ":logger.set_module_level(:khepri_event_handler, :none)",
-        )?;
-    }
+    fill(&mut store, events, STREAMS)?;
     let (member, directory) = (&mut store.members[0], tempfile::tempdir()?);
     let (node, file) = (member.name().to_owned(), directory.path().join("export"));
     let run = |program: &Path, action: &str| {
@@ -47,8 +41,6 @@ pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
             output => Err(Failure(format!("the {action} has failed: {output:?}"))),
         }
     };
-    call(member, "Fixture.EventStore.Triggers.set(false)")?;
-    fill(member, events, STREAMS)?;
     run(lab.programs.beamlink()?, "export")?;
     let contenders = [
         (OURS, lab.programs.beamlink()?, "restore", QUIET),
@@ -60,12 +52,9 @@ pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
         // One round is enough, because the imports of 0.3.0 take up to half a minute.
         for (contender, program, action, wait) in contenders {
             // Turn the trigger off first, because it crashes the store if a stream is deleted.
-            call(member, "Fixture.EventStore.Triggers.set(false)")?;
+            set_triggers(member, false)?;
             call(member, ":ok = :khepri.delete(:reg_gh, [:streams])")?;
-            call(
-                member,
-                &format!("Fixture.EventStore.Triggers.set({has_triggers})"),
-            )?;
+            set_triggers(member, has_triggers)?;
             // Let the members finish the work of the last contender.
             std::thread::sleep(Duration::from_secs(3));
             let time = run(program, action)?.saturating_sub(wait);
