@@ -57,19 +57,21 @@ pub fn erased_stores<'a>(
     erased.map(|(store, _)| *store).collect()
 }
 
-/// Returns whether `guest` is connected to each side of a store, or to any BEAM if none runs that
-/// store. Otherwise its backup may be of another cluster, and must not be restored into this one.
+/// Returns whether the backup of `guest` is known to be of this cluster, and so may be restored
+/// into it. The guest must be connected to a BEAM, and to each side of the store if one runs. That
+/// is not needed if it has taken the survey itself, or if no BEAM answers.
 pub(super) fn is_in_cluster(guest: &NodeName, store: Option<&Judgement>, survey: &Survey) -> bool {
     // Take the word of the BEAMs, because a hidden guest lists no node.
     let beams = || survey.nodes.iter().filter(|node| node.is_answering_beam());
     let has_guest = |beam: &&Examined| beam.facts.iter().any(|facts| facts.is_connected_to(guest));
-    let hosts = Vec::from_iter(beams().filter(has_guest).map(|beam| &beam.node));
+    let peers = Vec::from_iter(beams().filter(has_guest).map(|beam| &beam.node));
     let mut sides = store.into_iter().flat_map(|store| &store.sides);
-    let is_on_each_side = sides.all(|side| side.nodes.iter().any(|node| hosts.contains(&node)));
-    survey.is_from_inside || beams().next().is_none() || !hosts.is_empty() && is_on_each_side
+    let is_on_each_side = sides.all(|side| side.nodes.iter().any(|node| peers.contains(&node)));
+    survey.is_from_inside || beams().next().is_none() || !peers.is_empty() && is_on_each_side
 }
 
-/// Returns the hint for a loss that is reported by a guest which may belong to another cluster.
+/// Returns the finding for a loss that is reported by a guest which may belong to another cluster.
+/// It is a fault, because the guest may only have lost its connections, but advises no restore.
 pub(super) fn of_unconnected((guest, loss): Report<'_>) -> Finding {
     let seen = format!(
         "this guest has seen a store {} lose events, but is not connected to these nodes",
@@ -78,7 +80,6 @@ pub(super) fn of_unconnected((guest, loss): Report<'_>) -> Finding {
     Finding::new(Code::StoreErased, subject(vec![guest.clone()]), seen)
         .means("the store may be that of another cluster")
         .advise(passive("run the doctor again when the guest is connected"))
-        .hint()
 }
 
 /// Returns a finding for each store that has lost its remembered events, or is in `reports`.

@@ -1,9 +1,8 @@
-%% Makes ra write a snapshot and drop its log. khepri 0.17 offers one only after each 4,096
-%% commands, however large they are, and ra can ignore an offer that directly follows a snapshot. So
-%% this sends enough commands that change nothing for two offers.
+%% Makes ra write a snapshot and drop its log. khepri 0.17 asks for one only after each 4,096
+%% commands, however large they are, and ra can ignore that if its last snapshot is exactly so old.
+%% So this sends just over twice that many commands that change nothing.
 %%
-%% A process of its own sends them within seconds, because all records are stored already, and the
-%% caller need not wait.
+%% A new process sends them, so that the caller need not wait. All records are stored already.
 %%
 %% `Absent` is a path that does not exist, and `Store` is the id of the store.
 Each = fun(Argument) -> lists:duplicate(8200, Argument) end,

@@ -1,6 +1,6 @@
 %% Creates in one transaction those of `Values` that do not exist at their `Paths`. `Patterns` are
-%% the same paths, with the conditions for creating them. `Firsts` are those of `Paths` that do not
-%% continue the one before.
+%% the same paths, with the conditions for creating them. `Firsts` has the paths of the first event
+%% of each stream's run, and of every snapshot.
 %%
 %% Returns {Created, Raced, Left}. `Raced` says whether a record appeared while it was being
 %% created. `Left` has {Index, differs | missing} for each record that the store does not have
@@ -23,7 +23,8 @@ Compare = fun(Records) ->
 end,
 All = lists:zip3(lists:zip(lists:seq(0, length(Paths) - 1), Paths), Patterns, Values),
 %% Ask first whether any record exists. Usually none does, and then only compiled code runs for
-%% each record. It is enough to ask for `Firsts`, because a stream has no gaps.
+%% each record. If the first event of a run is absent, so are the later ones, unless the stream has
+%% a gap. The conditions of the writes notice that.
 {Skipped, New} =
     case lists:member(true, Run(fun lists:map/2, [fun khepri_tx:exists/1, Firsts], ro)) of
         false -> {[], All};

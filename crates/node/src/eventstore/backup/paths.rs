@@ -98,8 +98,11 @@ pub(super) fn firsts(records: &[Record]) -> impl Iterator<Item = Term> {
 fn creation(records: &[Record], index: usize) -> Vec<Term> {
     let key = &records[index].key;
     let before = predecessor(records, index);
-    // Check the length only without a predecessor. A free place after one is the end of the stream.
-    let needs_length = key.source.is_none() && key.version > 0 && before.is_none();
+    // If the predecessor exists and this place is free, the stream ends here, so its length needs
+    // no check. Version 1 has one all the same, because version 0 cannot, and the stream may have a
+    // gap.
+    let is_later = key.source.is_none() && key.version > 0;
+    let needs_length = is_later && (before.is_none() || key.version == 1);
     let on_stream = Vec::from_iter(needs_length.then(|| has_length(key.version)));
     let is_absent = Term::tuple([Term::atom("if_node_exists"), false.into()]);
     let mut parts = parts(key, on_stream, vec![is_absent]);
@@ -156,4 +159,32 @@ pub(super) fn replacement(copies: &[Record], swaps: &[Swap], length: u64) -> Vec
         paths.push([&stream[..], &after_first, &[old(swap)]].concat());
     }
     paths.into_iter().map(Term::list).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Without that check, an import filled the gap before another history's event.
+    #[test]
+    fn the_length_of_a_stream_is_checked_once_in_each_batch() {
+        let checked = |versions: std::ops::Range<u64>| {
+            let record = |version| Record {
+                key: Key::event(&Term::from("a"), version),
+                value: Term::Int(0),
+            };
+            let records = Vec::from_iter(versions.clone().map(record));
+            let has_check = |(index, version): &(usize, u64)| {
+                creation(&records, *index)[1] == all(Term::from("a"), vec![has_length(*version)])
+            };
+            Vec::from_iter(
+                versions
+                    .enumerate()
+                    .filter(has_check)
+                    .map(|(_, version)| version),
+            )
+        };
+        assert_eq!(checked(0..4), [1]);
+        assert_eq!(checked(5..9), [5]);
+    }
 }

@@ -653,7 +653,8 @@ fn a_loss_that_a_guest_reports_gives_the_restore_of_its_backup() {
         }
         let mut found = of_survey(&survey).into_iter();
         let erased = found.find(|finding| finding.code == Code::StoreErased);
-        erased.map(|finding| finding.remedy)
+        let fault = erased.filter(|finding| finding.severity == crate::Severity::Fault);
+        fault.map(|finding| finding.remedy)
     };
     let run = "On there, as the owner of the backup, run `beamlink events restore '/my backup' \
         --store s --node";
@@ -664,8 +665,8 @@ fn a_loss_that_a_guest_reports_gives_the_restore_of_its_backup() {
     assert_eq!(remedy("a:a:a", "zz_maint_stranger@there", true), None);
     // The guest is not connected to these nodes, so its backup may be that of another cluster.
     for views in ["b:b:b", "a:a:a b:b:b"] {
-        let hint = remedy(views, "zz_maint_ours@there", false).unwrap();
-        assert_eq!(hint, "run the doctor again when the guest is connected");
+        let advice = remedy(views, "zz_maint_ours@there", false).unwrap();
+        assert_eq!(advice, "run the doctor again when the guest is connected");
     }
 }
 

@@ -199,8 +199,8 @@ impl Copier {
         differences.for_each(|key| self.rereads.add_suspect(key));
     }
 
-    /// Reads a page of a continued file's events again, unless the last page is still due. Any of
-    /// them may have been overwritten while the backup was down.
+    /// Reads the next page of a continued file's events again, once no other event is due for that.
+    /// Any saved event may have been overwritten while the backup was down.
     fn reread_unchecked(&mut self) {
         let is_idle = self.rereads.due().next().is_none();
         let Some(next) = self.unchecked.take_if(|_| is_idle) else {

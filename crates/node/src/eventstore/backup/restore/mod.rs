@@ -129,8 +129,8 @@ pub(super) async fn keep_both(
         if left == 0 {
             return Ok(imported);
         }
-        // Stop if the last attempt met no obstacle and has left as many records, because another one
-        // would only add copies.
+        // Stop if the last attempt met no obstacle and the store lacks as many records as before,
+        // because another attempt would only add copies.
         if attempts.next().is_none() || left >= left_before {
             let plan = Box::new(plan.clone());
             return Err(BackupError::Unfinished { left, plan });

@@ -378,8 +378,8 @@ impl<'a> Planner<'a, '_> {
             return;
         };
         // Allow the events that another history of the file has at the same versions. 0.3.0 has put
-        // whole histories into conflict streams, and those stay as they are. Leave out each stream
-        // that begins with `events`, such as this one, because it would allow all of them.
+        // whole histories into conflict streams, and those stay as they are. A stream that begins
+        // with `events` is not another history, and would allow every event.
         let others = self
             .family(Some(file))
             .filter(|other| !other.starts_with(events));
