@@ -259,7 +259,10 @@ fn a_node_that_restarts_before_it_has_listed_the_guest_is_protected_at_its_first
     on_ground(host, |host| {
         let gossip = LoopbackGossip::new(&host);
         let guest = ready(gossip.join(&[]));
-        for _ in 0..2 {
+        for run in 0..2 {
+            // Let the guest's other open question fail, too. Unlike a release, the fixture accepts
+            // connections before it has loaded ExESDB, and would answer that it has none.
+            std::thread::sleep(Duration::from_secs(3 * run));
             let options = host.beam_options("ex_esdb@localhost");
             let mut node = BeamNode::start(options.env("FIXTURE_EXESDB", "on")).unwrap();
             occupy(&mut node, ":beamlink_turn", "nil");
