@@ -260,19 +260,15 @@ fn a_broadcast_fails_only_if_no_node_has_had_its_pubsub() {
         b.thaw();
         ground.until(|| send("Late"), denied("Late"));
 
-        a.value("Process.register(spawn(fn -> Process.sleep(:infinity) end), Late.Adapter)");
-        assert_eq!(send("Late"), Ok(()));
-        let worker = (
-            "a@localhost".parse().unwrap(),
-            Atom::from_static("Elixir.Late.Adapter"),
-        );
-        ground
-            .run(
-                node.apply::<bool>(&worker.0, "erlang", "unregister", (worker.1,))
-                    .into_future(),
-            )
-            .unwrap();
-        assert_eq!(send("Late"), Ok(()), "after a node has had it");
+        // A broadcast does not wait for the answers if a node was slow before. The worker can then
+        // be gone before the question arrives, so try until the node has found it once.
+        let succeeds_without_worker = || {
+            a.value("Process.register(spawn(fn -> Process.sleep(:infinity) end), Late.Adapter)");
+            assert_eq!(send("Late"), Ok(()));
+            a.value("Process.unregister(Late.Adapter)");
+            (0..30).all(|_| send("Late").is_ok())
+        };
+        ground.until(succeeds_without_worker, true);
     });
 }
 

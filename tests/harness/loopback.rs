@@ -76,7 +76,11 @@ impl Loopback {
 
     /// Waits until `value` returns `expected`.
     #[track_caller]
-    pub(crate) fn until<T: PartialEq + std::fmt::Debug>(&self, value: impl Fn() -> T, expected: T) {
+    pub(crate) fn until<T: PartialEq + std::fmt::Debug>(
+        &self,
+        mut value: impl FnMut() -> T,
+        expected: T,
+    ) {
         let begin = std::time::Instant::now();
         loop {
             let value = value();
