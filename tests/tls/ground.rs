@@ -34,7 +34,11 @@ impl TlsHost {
         let options = self.beam_options(PEER);
         let optfile = optfile.display();
         let flags = format!("-proto_dist {proto_dist} -ssl_dist_optfile {optfile}");
-        BeamNode::start(options.erl(&flags)).unwrap()
+        // Choose a port that is free on all addresses. The kernel may give a BEAM on `::1` the port
+        // that another test's node has on `127.0.0.1`, and `localhost` would then lead there.
+        let port = interop::tcp();
+        let port = format!("-kernel inet_dist_listen_min {port} inet_dist_listen_max {port}");
+        BeamNode::start(options.erl(&flags).erl(&port)).unwrap()
     }
 
     /// Starts a BEAM that verifies chain and host, and has `more` options in both roles.
