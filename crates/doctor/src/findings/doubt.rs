@@ -7,7 +7,7 @@
 
 use std::cell::LazyCell;
 
-use super::{cookies, stores};
+use super::{cookies, faults};
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
@@ -82,7 +82,7 @@ pub(super) fn add_separation(survey: &Survey, found: &mut [Finding]) {
                 let parts = Matrix::working(&survey.nodes, &survey.services).parts();
                 of_any(&about).or_else(|| parts.first()?.iter().find_map(doubt))
             }
-            _ if stores::merges(finding) => {
+            _ if faults::merges(finding) => {
                 let replicas = survey
                     .nodes
                     .iter()

@@ -46,7 +46,7 @@ mod unexamined;
 #[cfg(any(test, debug_assertions))]
 mod variations;
 
-use self::exesdb::{cluster_monitor, precautions, stores, swarm, version};
+use self::exesdb::{cluster_monitor, faults, precautions, stores, swarm, version};
 use super::code::{Code, Section};
 use super::finding::{Finding, ranked};
 use super::survey::Survey;

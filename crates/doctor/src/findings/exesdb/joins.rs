@@ -9,11 +9,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::commands::{self, Backup, Count};
+use super::faults::merges;
 use super::foreign::is_foreign;
 use super::members;
 use super::restarts::{self, Lone, Source};
 use super::stalls::has_writing_majority;
-use super::stores::{judgements, merges};
+use super::stores::judgements;
 use super::version;
 use crate::NodeName;
 use crate::cluster::exesdb::store::{Judgement, StoreFault};

@@ -3,6 +3,7 @@
 pub(super) mod cluster_monitor;
 mod commands;
 pub(super) mod erased;
+pub(super) mod faults;
 pub(super) mod foreign;
 mod joins;
 mod members;

@@ -12,8 +12,9 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use super::commands::{self, Count};
+use super::faults::has_exports;
 use super::restarts::Lone;
-use super::stores::{has_exports, has_unknown_replicas, nonempty_replicas};
+use super::stores::{has_unknown_replicas, nonempty_replicas};
 use super::version::{self, CANNOT_EXPORT};
 use super::{cluster_monitor, joins, members, restarts};
 use crate::NodeName;

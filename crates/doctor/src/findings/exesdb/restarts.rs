@@ -7,8 +7,9 @@
 use std::collections::BTreeMap;
 
 use super::commands::{Backup, RESTART_DIRECTORY};
+use super::faults::has_exports;
 use super::foreign::{is_foreign, is_of_foreign_store};
-use super::stores::{has_exports, has_unknown_replicas, judgements, nonempty_replicas};
+use super::stores::{has_unknown_replicas, judgements, nonempty_replicas};
 use super::version::{self, CANNOT_EXPORT};
 use super::{cluster_monitor, members};
 use crate::NodeName;

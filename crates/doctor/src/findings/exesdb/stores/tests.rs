@@ -1,6 +1,7 @@
 use super::*;
 use crate::cluster::exesdb::LocalReplica;
 use crate::cluster::exesdb::store::STARTING;
+use crate::findings::faults::merges;
 use crate::survey::{Gateway, Loss, Obstacle, Reach, Stage, Stores, Survey, Swarm, Unknown};
 use crate::term::{Atom, Term};
 
