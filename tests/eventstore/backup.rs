@@ -72,7 +72,7 @@ fn import(ground: &OpenStore, bytes: &[u8]) -> Result<Imported, BackupError> {
     ground.run(ground.store.backup().import(Cursor::new(bytes.to_vec())))
 }
 
-fn length(ground: &OpenStore, stream: &str) -> u64 {
+pub(super) fn length(ground: &OpenStore, stream: &str) -> u64 {
     let version = ground.run(ground.store.version(stream)).unwrap();
     version.map_or(0, |version| version + 1)
 }

@@ -14,6 +14,7 @@ mod copies;
 mod erasures;
 mod faults;
 mod foreign;
+mod gaps;
 pub(crate) mod ground;
 mod lone;
 mod memory;

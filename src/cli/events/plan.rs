@@ -86,9 +86,12 @@ fn conflict(conflict: &StreamConflict) -> String {
         }
     };
     let (winner, loser) = (describe(&conflict.winner), describe(&conflict.loser));
-    let reason = match conflict.is_too_large {
-        true => ", which would replace more than 1,000 events or 8 MiB",
-        false => "",
+    let reason = if conflict.has_gap {
+        ", because the store's stream has a gap"
+    } else if conflict.is_too_large {
+        ", which would replace more than 1,000 events or 8 MiB"
+    } else {
+        ""
     };
     format!("{}: {winner} wins against {loser}{reason}", conflict.stream)
 }
@@ -107,6 +110,7 @@ fn as_json(store: &str, plan: &RestorePlan) -> Value {
             "winner": history(&conflict.winner),
             "loser": history(&conflict.loser),
             "is_too_large": conflict.is_too_large,
+            "has_gap": conflict.has_gap,
         })
     });
     json!({

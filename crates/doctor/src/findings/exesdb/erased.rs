@@ -57,9 +57,9 @@ pub fn erased_stores<'a>(
     erased.map(|(store, _)| *store).collect()
 }
 
-/// Returns whether the backup of `guest` is known to be of this cluster, and so may be restored
-/// into it. The guest must be connected to a BEAM, and to each side of the store if one runs. That
-/// is not needed if it has taken the survey itself, or if no BEAM answers.
+/// Returns whether the backup of `guest` counts as one of this cluster, and so may be restored into
+/// it. The guest must be connected to a BEAM, and to each side of the store if one runs. It needs
+/// no connection if the survey is its own, or if no BEAM answers.
 pub(super) fn is_in_cluster(guest: &NodeName, store: Option<&Judgement>, survey: &Survey) -> bool {
     // Take the word of the BEAMs, because a hidden guest lists no node.
     let beams = || survey.nodes.iter().filter(|node| node.is_answering_beam());
@@ -74,12 +74,15 @@ pub(super) fn is_in_cluster(guest: &NodeName, store: Option<&Judgement>, survey:
 /// It is a fault, because the guest may only have lost its connections, but advises no restore.
 pub(super) fn of_unconnected((guest, loss): Report<'_>) -> Finding {
     let seen = format!(
-        "this guest has seen a store {} lose events, but is not connected to these nodes",
+        "this guest has seen a store {} lose events, but is not connected to all these nodes",
         loss.store
     );
     Finding::new(Code::StoreErased, subject(vec![guest.clone()]), seen)
         .means("the store may be that of another cluster")
-        .advise(passive("run the doctor again when the guest is connected"))
+        .advise(passive(
+            "run the doctor again when the guest is connected. If its cluster no longer exists, \
+             stop the guest",
+        ))
 }
 
 /// Returns a finding for each store that has lost its remembered events, or is in `reports`.

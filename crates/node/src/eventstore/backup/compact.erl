@@ -1,6 +1,6 @@
 %% Makes ra write a snapshot and drop its log. khepri 0.17 asks for one only after each 4,096
-%% commands, however large they are, and ra can ignore that if its last snapshot is exactly so old.
-%% So this sends just over twice that many commands that change nothing.
+%% commands, however large they are, and ra can ignore that request if its last snapshot is exactly
+%% 4,096 commands old. So this sends just over twice that many commands that change nothing.
 %%
 %% A new process sends them, so that the caller need not wait. All records are stored already.
 %%

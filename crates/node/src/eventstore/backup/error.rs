@@ -69,7 +69,8 @@ pub enum BackupError {
     /// A record that the store had is gone or has changed. The string names it.
     #[error(
         "{0} is missing from the store or has changed, probably because the store was reset in \
-         the meantime; run `beamlink doctor`, then try again"
+         the meantime; run `beamlink doctor`, then try again. If the same event is missing again, \
+         its stream has a gap: see \"A stream with a gap\" in docs/BACKUP.md"
     )]
     Reset(String),
     /// Some events or snapshots in the export differ from those that the store has at the same

@@ -45,8 +45,12 @@ pub(super) async fn import(
         let known = writer.obstacles.len();
         writer.write(store, batch).await?;
         let mut new = writer.obstacles[known..].iter();
-        if let Some((key, _)) = new.find(|(_, obstacle)| *obstacle == Obstacle::Missing) {
-            return Err(BackupError::Reset(format!("the event before {key}")));
+        // Stop early if the store was reset. Otherwise the missing event is a gap in one stream,
+        // which counts as a conflict.
+        if new.any(|(_, obstacle)| *obstacle == Obstacle::Missing)
+            && let Some(first) = &writer.first
+        {
+            requests::confirm(store, first).await?;
         }
         progress(done);
     }

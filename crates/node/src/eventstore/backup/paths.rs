@@ -98,9 +98,8 @@ pub(super) fn firsts(records: &[Record]) -> impl Iterator<Item = Term> {
 fn creation(records: &[Record], index: usize) -> Vec<Term> {
     let key = &records[index].key;
     let before = predecessor(records, index);
-    // If the predecessor exists and this place is free, the stream ends here, so its length needs
-    // no check. Version 1 has one all the same, because version 0 cannot, and the stream may have a
-    // gap.
+    // Check the length of the stream only once for each run of events, which finds a gap. A run
+    // that begins with version 0 is checked at version 1, because its stream may not exist before.
     let is_later = key.source.is_none() && key.version > 0;
     let needs_length = is_later && (before.is_none() || key.version == 1);
     let on_stream = Vec::from_iter(needs_length.then(|| has_length(key.version)));
@@ -165,9 +164,9 @@ pub(super) fn replacement(copies: &[Record], swaps: &[Swap], length: u64) -> Vec
 mod tests {
     use super::*;
 
-    /// Without that check, an import filled the gap before another history's event.
+    /// Without that check, an import would fill the gap before another history's event.
     #[test]
-    fn the_length_of_a_stream_is_checked_once_in_each_batch() {
+    fn the_length_of_a_stream_is_checked_once_in_each_run() {
         let checked = |versions: std::ops::Range<u64>| {
             let record = |version| Record {
                 key: Key::event(&Term::from("a"), version),

@@ -48,6 +48,9 @@ pub struct StreamConflict {
     /// Whether the loser would have won, but would replace more than one Raft command may hold:
     /// 1,000 events or 8 MiB.
     pub is_too_large: bool,
+    /// Whether the store wins because its stream lacks an event before its last one. A restore does
+    /// not change such a stream.
+    pub has_gap: bool,
 }
 
 /// The events that the store or a file has in one stream.

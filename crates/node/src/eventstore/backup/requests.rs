@@ -51,7 +51,7 @@ pub(super) struct Created {
 pub(super) enum Obstacle {
     /// The store has another record in its place.
     Differs,
-    /// The store does not have the event before it.
+    /// The stream does not end with the event before it.
     Missing,
 }
 

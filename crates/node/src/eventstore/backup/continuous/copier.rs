@@ -199,7 +199,7 @@ impl Copier {
         differences.for_each(|key| self.rereads.add_suspect(key));
     }
 
-    /// Reads the next page of a continued file's events again, once no other event is due for that.
+    /// Reads the next page of a continued file's events again, if no other reread is due.
     /// Any saved event may have been overwritten while the backup was down.
     fn reread_unchecked(&mut self) {
         let is_idle = self.rereads.due().next().is_none();

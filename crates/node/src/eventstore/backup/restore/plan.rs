@@ -219,6 +219,12 @@ impl<'a> Planner<'a, '_> {
     fn choose(&self, stream: &'a Term, rule: Winner) -> Result<Choice<'a>, FormatError> {
         let own = self.events(None, stream);
         let (mut winner, mut too_large) = (None, Vec::new());
+        // Leave a stream with a gap to the store. Its events behind the gap are not all known, so
+        // they could not be moved.
+        let rule = match self.stored.with_gap.contains_key(stream) {
+            true => Winner::Stored,
+            false => rule,
+        };
         for file in 0..self.files.len() {
             let events = self.events(Some(file), stream);
             let may_win =
@@ -304,10 +310,12 @@ impl<'a> Planner<'a, '_> {
                 continue;
             }
             let fork = shared(events, won);
+            let with_gap = self.stored.with_gap.get(stream).copied();
             let history = |source: Source| {
+                let length = with_gap.filter(|_| source.is_none());
                 Ok::<_, FormatError>(History {
                     file: source.map(|file| self.files[file].path.clone()),
-                    length: self.events(source, stream).len() as u64,
+                    length: length.unwrap_or(self.events(source, stream).len() as u64),
                     first_time: self.time(source, stream, fork)?.and_then(time),
                 })
             };
@@ -318,6 +326,7 @@ impl<'a> Planner<'a, '_> {
                 winner: history(choice.winner)?,
                 loser: history(source)?,
                 is_too_large,
+                has_gap: with_gap.is_some(),
             };
             self.plan.report.conflicts.push(conflict);
             reported.push(events);
@@ -377,9 +386,9 @@ impl<'a> Planner<'a, '_> {
         let Some(new) = events.strip_prefix(&**known).filter(|new| !new.is_empty()) else {
             return;
         };
-        // Allow the events that another history of the file has at the same versions. 0.3.0 has put
-        // whole histories into conflict streams, and those stay as they are. A stream that begins
-        // with `events` is not another history, and would allow every event.
+        // Allow a second copy of an event that another history of the file has at the same version.
+        // 0.3.0 has put whole histories into conflict streams, and those stay as they are. A stream
+        // that begins with `events` is not another history, or each event could be copied again.
         let others = self
             .family(Some(file))
             .filter(|other| !other.starts_with(events));

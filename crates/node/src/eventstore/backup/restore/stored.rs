@@ -14,6 +14,10 @@ use crate::eventstore::backup::requests::{PAGE, Records};
 use crate::eventstore::backup::table::Table;
 use crate::term::Term;
 
+/// Stands for a missing event among the fingerprints of a stream that has a gap. No history begins
+/// with such a stream, so no plan extends it.
+const MISSING: u64 = 0;
+
 /// What a store has of the families of some files. A family that has all saved events in their
 /// places is read only as far as the files reach.
 #[derive(Default)]
@@ -25,6 +29,8 @@ pub(super) struct Stored {
     pub(super) times: HashMap<u64, i64>,
     /// The families that have a conflict stream.
     pub(super) conflicted: BTreeSet<Vec<u8>>,
+    /// The streams that lack an event before their last one, each with its number of events.
+    pub(super) with_gap: BTreeMap<Term, u64>,
 }
 
 impl Stored {
@@ -49,15 +55,18 @@ impl Stored {
             store,
             files,
             stored,
+            gaps: BTreeMap::new(),
             done: 0,
             progress,
         };
 
         // Read only as far as the files reach, because a store can be much larger than its export.
-        let saved = listing.streams.iter().map(|(stream, length)| {
-            let longest = tables().map(|table| table.events(stream).len()).max();
-            (stream, 0..(*length).min(longest.unwrap_or(0) as u64))
-        });
+        let longest = |stream| {
+            let lengths = tables().map(|table| table.events(stream).len());
+            lengths.max().unwrap_or(0) as u64
+        };
+        let streams = listing.streams.iter();
+        let saved = streams.map(|(stream, length)| (stream, 0..longest(stream).min(*length)));
         reading
             .read(Vec::from_iter(saved), &listing.snapshots)
             .await?;
@@ -70,18 +79,51 @@ impl Stored {
         let unlike = BTreeSet::from_iter(unlike.chain(superseded).map(|(name, _)| family(name)));
         let streams = listing.streams.iter();
         let rest = streams.filter(|(stream, _)| unlike.contains(family(stream)));
-        let rest = rest.map(|(name, length)| (name, table.events(name).len() as u64..*length));
+        let rest = rest.map(|(name, length)| {
+            // The length counts the events, so a stream with a gap has versions beyond it.
+            let end = match reading.gaps.contains_key(name) {
+                true => longest(name).max(*length),
+                false => *length,
+            };
+            (name, table.events(name).len() as u64..end)
+        });
         reading.read(Vec::from_iter(rest), &[]).await?;
 
+        reading.stored.with_gap = confirm_gaps(store, reading.gaps).await?;
         reading.stored.revisions = listing.snapshots.into_iter().collect();
         Ok(reading.stored)
     }
+}
+
+/// Checks that each stream of `gaps` still lacks the event of that version although it has more
+/// events than that, and returns the length of each. Events are also missing if the store was reset
+/// while it was read, and a plan would then send their histories to conflict streams.
+async fn confirm_gaps(
+    store: &impl Records,
+    gaps: BTreeMap<Term, u64>,
+) -> Result<BTreeMap<Term, u64>, BackupError> {
+    if gaps.is_empty() {
+        return Ok(gaps);
+    }
+    let mut lengths = BTreeMap::from_iter(store.list().await?.streams);
+    lengths.retain(|stream, _| gaps.contains_key(stream));
+    for (stream, version) in &gaps {
+        let key = Key::event(stream, *version);
+        let is_gap = lengths.get(stream).is_some_and(|length| length > version)
+            && store.fetch(std::slice::from_ref(&key)).await? == [None];
+        if !is_gap {
+            return Err(BackupError::Reset(key.to_string()));
+        }
+    }
+    Ok(lengths)
 }
 
 struct Reading<'a, S, P> {
     store: &'a S,
     files: &'a [SavedFile],
     stored: Stored,
+    /// The first version that each stream lacks although the listing has counted it.
+    gaps: BTreeMap<Term, u64>,
     /// The number of records that were read.
     done: u64,
     progress: P,
@@ -116,7 +158,10 @@ impl<S: Records, P: Fn(u64, Option<u64>)> Reading<'_, S, P> {
                     Some((hash, time)) => self.add(&key, hash, time),
                     // Skip a snapshot that has disappeared, because applications delete snapshots.
                     None if key.source.is_some() => {}
-                    None => return Err(BackupError::Reset(key.to_string())),
+                    None => {
+                        self.stored.fingerprints.insert(&key, MISSING);
+                        self.gaps.entry(key.stream).or_insert(key.version);
+                    }
                 }
             }
             (self.progress)(self.done, Some(total));

@@ -159,6 +159,26 @@ fn a_stream_that_changes_after_the_plan_is_left_as_it_is() {
 }
 
 #[test]
+fn an_erasure_while_the_store_is_read_is_not_taken_for_a_gap() {
+    for late in 0..4 {
+        // The requests are a listing, a read, and then those that confirm a gap.
+        let mut world = World::new();
+        world.cluster.append("a", 3);
+        let (export, mut requests) = ([world.export()], 0..);
+        let result = world.restore_with(&export, true, &mut |world| {
+            match requests.next() {
+                Some(1) => drop(world.cluster.erase()),
+                Some(2) => world.cluster.append("a", late),
+                _ => {}
+            }
+            true
+        });
+        assert!(matches!(result, Err(BackupError::Reset(_))), "{result:?}");
+        assert_eq!(world.cluster.all_ids().len(), late);
+    }
+}
+
+#[test]
 fn a_snapshot_follows_its_history() {
     let mut world = World::new();
     world.cluster.append("a", 1);
