@@ -4,6 +4,7 @@
 use std::fs;
 
 use beamlink::eventstore::Expected::Any;
+use beamlink::eventstore::Payload;
 use tempfile::TempDir;
 
 use crate::eventstore::backup::{export, length, wipe};
@@ -11,16 +12,16 @@ use crate::eventstore::ground::{OpenStore, on_ground};
 use crate::eventstore::sides::run;
 
 #[test]
-fn a_stream_with_a_gap_does_not_keep_saved_events_out_of_the_store() {
+fn a_stream_with_a_gap_does_not_keep_the_other_streams_out_of_the_store() {
     on_ground(&[
-        a_restore_sets_its_saved_events_aside,
-        an_event_behind_the_gap_is_not_doubled,
-        an_import_fills_no_gap_and_stores_the_other_streams,
+        a_restore_leaves_it_out_and_fails,
+        keep_both_sets_aside_only_the_events_that_it_lacks,
+        an_import_does_not_continue_it,
     ]);
 }
 
-/// Exports three streams to the file `saved`, and erases the store. The stream `gap` then gets one
-/// event for each of `places`: the saved one of the first version, at the second version.
+/// Exports three streams and a snapshot to the file `saved`, and erases the store. For each pair of
+/// `places`, the stream `gap` then gets the saved event of the first version at the second one.
 fn erase(ground: &mut OpenStore, places: &[(u64, u64)]) -> TempDir {
     wipe(ground);
     // The stream `long` fills the first batch of an import, so `next` comes in a later one.
@@ -28,6 +29,8 @@ fn erase(ground: &mut OpenStore, places: &[(u64, u64)]) -> TempDir {
     for (stream, ids) in [("gap", "a b c d e"), ("long", &long), ("next", "z")] {
         ground.append(stream, Any, ids).unwrap();
     }
+    let (snapshots, state) = (ground.store.snapshots("sum", "gap"), Payload::default());
+    ground.run(snapshots.save(2, &state)).unwrap();
     let directory = tempfile::tempdir().unwrap();
     fs::write(directory.path().join("saved"), export(ground)).unwrap();
     let leader = ground.leader();
@@ -48,21 +51,23 @@ fn erase(ground: &mut OpenStore, places: &[(u64, u64)]) -> TempDir {
     directory
 }
 
-fn a_restore_sets_its_saved_events_aside(ground: &mut OpenStore) {
+fn a_restore_leaves_it_out_and_fails(ground: &mut OpenStore) {
     let directory = erase(ground, &[(4, 5)]);
-    let said = run(ground, &directory, "beamlink events compare saved 2>&1", 17);
-    assert!(said.contains("256"), "{said}");
-    let restore = "beamlink events restore saved --replace 2>/dev/null";
-    let said = run(ground, &directory, restore, 0);
-    let reason = "gap: the store (1 event) wins against saved (5 events, differing from";
-    assert!(said.starts_with(reason), "{said}");
-    assert!(said.contains("the store's stream has a gap"), "{said}");
-    assert_eq!(ground.ids("gap.conflict-1"), "a b c d e");
-    assert_eq!(["gap", "long"].map(|name| length(ground, name)), [1, 250]);
-    run(ground, &directory, "beamlink events compare saved", 0);
+    let said = run(ground, &directory, "beamlink events restore saved 2>&1", 17);
+    assert!(said.contains("stored 251 events and 0 snapshots"), "{said}");
+    assert!(said.contains(r#"not restored: ["gap"]"#), "{said}");
+    let lengths = ["gap", "gap.conflict-1", "long"].map(|name| length(ground, name));
+    assert_eq!(lengths, [1, 0, 250]);
+    let said = run(
+        ground,
+        &directory,
+        "beamlink events compare saved --json",
+        17,
+    );
+    assert!(said.contains(r#""streams":["gap"]"#), "{said}");
 }
 
-fn an_event_behind_the_gap_is_not_doubled(ground: &mut OpenStore) {
+fn keep_both_sets_aside_only_the_events_that_it_lacks(ground: &mut OpenStore) {
     let directory = erase(ground, &[(4, 4)]);
     for _ in 0..2 {
         let import = "beamlink events import saved --keep-both";
@@ -72,8 +77,8 @@ fn an_event_behind_the_gap_is_not_doubled(ground: &mut OpenStore) {
     }
 }
 
-fn an_import_fills_no_gap_and_stores_the_other_streams(ground: &mut OpenStore) {
-    // Version 0 is created without a condition on its stream, so the second stream gets it.
+fn an_import_does_not_continue_it(ground: &mut OpenStore) {
+    // Version 0 is created without a condition on its stream, so the second case gains it.
     for (places, expected) in [(&[(0, 0), (1, 1), (4, 9)][..], 3), (&[(4, 9)], 2)] {
         let directory = erase(ground, places);
         let said = run(ground, &directory, "beamlink events import saved 2>&1", 17);

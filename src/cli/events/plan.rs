@@ -28,8 +28,12 @@ pub(super) fn result(store: &str, plan: &RestorePlan) -> Answer {
     } else {
         "nothing".to_owned()
     };
+    let exception = match plan.gaps.is_empty() {
+        true => "",
+        false => " but those of the streams with a gap",
+    };
     lines.push(format!(
-        "stored {stored}; {store} now has all saved records"
+        "stored {stored}; {store} now has all saved records{exception}"
     ));
     if !plan.rebuild.is_empty() {
         lines.push(format!(
@@ -86,12 +90,9 @@ fn conflict(conflict: &StreamConflict) -> String {
         }
     };
     let (winner, loser) = (describe(&conflict.winner), describe(&conflict.loser));
-    let reason = if conflict.has_gap {
-        ", because the store's stream has a gap"
-    } else if conflict.is_too_large {
-        ", which would replace more than 1,000 events or 8 MiB"
-    } else {
-        ""
+    let reason = match conflict.is_too_large {
+        true => ", which would replace more than 1,000 events or 8 MiB",
+        false => "",
     };
     format!("{}: {winner} wins against {loser}{reason}", conflict.stream)
 }
@@ -110,7 +111,6 @@ fn as_json(store: &str, plan: &RestorePlan) -> Value {
             "winner": history(&conflict.winner),
             "loser": history(&conflict.loser),
             "is_too_large": conflict.is_too_large,
-            "has_gap": conflict.has_gap,
         })
     });
     json!({
@@ -123,5 +123,6 @@ fn as_json(store: &str, plan: &RestorePlan) -> Value {
         "conflicts": Vec::from_iter(conflicts),
         "rebuild": plan.rebuild,
         "earlier_conflicts": plan.earlier_conflicts,
+        "gaps": plan.gaps,
     })
 }

@@ -153,6 +153,9 @@ impl Action for Restore {
                 console::error(error);
                 Ok(answer.with_status(Exit::Remote))
             }
+            BackupError::Gap(done) => {
+                Ok(plan::result(store.name(), done).despite(Failure::remote(error)))
+            }
             BackupError::NotReady { .. } => Err(Failure::new(Exit::Timeout, error)),
             BackupError::Directory { .. } | BackupError::File { .. } | BackupError::NoFiles(_) => {
                 Err(unreadable(&error))

@@ -81,7 +81,7 @@ pub(super) fn of_unconnected((guest, loss): Report<'_>) -> Finding {
         .means("the store may be that of another cluster")
         .advise(passive(
             "run the doctor again when the guest is connected. If its cluster no longer exists, \
-             stop the guest",
+             stop the guest, and keep its backup",
         ))
 }
 

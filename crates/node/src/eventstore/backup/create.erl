@@ -31,8 +31,8 @@ AtEnd = fun
 end,
 All = lists:zip3(lists:zip(lists:seq(0, length(Paths) - 1), Paths), Patterns, Values),
 %% Ask first whether any record exists. Usually none does, and then only compiled code runs for
-%% each record. If the first event of a run is absent, so are the later ones, unless the stream has
-%% a gap. `Patterns` check the length of the stream at the beginning of the run for that case.
+%% each record. If the first of a stream's events here is absent, so are the later ones, unless the
+%% stream has a gap. `Patterns` find such a gap, because they check the length of each stream once.
 {Skipped, New} =
     case lists:member(true, Run(fun lists:map/2, [fun khepri_tx:exists/1, Firsts], ro)) of
         false -> {[], All};

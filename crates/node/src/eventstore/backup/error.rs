@@ -66,7 +66,8 @@ pub enum BackupError {
         /// The node of the replica.
         node: NodeName,
     },
-    /// A record that the store had is gone or has changed. The string names it.
+    /// A record that the store had is gone or has changed, or an export has met a gap in a stream.
+    /// The string names the record.
     #[error(
         "{0} is missing from the store or has changed, probably because the store was reset in \
          the meantime; run `beamlink doctor`, then try again. If the same event is missing again, \
@@ -111,6 +112,14 @@ pub enum BackupError {
         /// What was planned. Any part of it may have been done.
         plan: Box<RestorePlan>,
     },
+    /// A restore has done all that this plan says, but has left out the streams in its
+    /// [`gaps`](RestorePlan::gaps).
+    #[error(
+        "streams with a gap were not restored: {:?}. Stop writing to them, because ExESDB would \
+         overwrite their events, and see \"A stream with a gap\" in docs/BACKUP.md",
+        .0.gaps
+    )]
+    Gap(Box<RestorePlan>),
     /// A directory or a file of a continuous backup cannot be read or written.
     #[error("cannot use {}: {source}", .path.display())]
     Directory {

@@ -45,8 +45,8 @@ pub(super) async fn import(
         let known = writer.obstacles.len();
         writer.write(store, batch).await?;
         let mut new = writer.obstacles[known..].iter();
-        // Stop early if the store was reset. Otherwise the missing event is a gap in one stream,
-        // which counts as a conflict.
+        // An event does not fit the end of its stream if the store was reset, or if the stream has
+        // a gap. Stop in the first case. The second one counts as a conflict.
         if new.any(|(_, obstacle)| *obstacle == Obstacle::Missing)
             && let Some(first) = &writer.first
         {

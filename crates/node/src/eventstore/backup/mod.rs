@@ -383,8 +383,9 @@ impl<'a> Backup<'a> {
     /// # Errors
     /// Changes no record if it fails with [`BackupError::File`], [`BackupError::Directory`],
     /// [`BackupError::NoFiles`], [`BackupError::NotReady`] or [`BackupError::NeedsReplace`]. Fails
-    /// with [`BackupError::Unfinished`] if the store has changed meanwhile, and with
-    /// [`BackupError::Store`] if no leader answers in time.
+    /// with [`BackupError::Unfinished`] if the store has changed meanwhile, with
+    /// [`BackupError::Gap`] if it had to leave out a stream, and with [`BackupError::Store`] if no
+    /// leader answers in time.
     pub async fn restore(
         self,
         paths: impl IntoIterator<Item: AsRef<Path>>,

@@ -33,6 +33,9 @@ pub struct RestorePlan {
     /// The other saved streams that have a conflict stream, sorted. An interrupted restore may have
     /// changed them, and then their projections must be rebuilt, too.
     pub earlier_conflicts: Vec<String>,
+    /// The streams that lack a version before their last one, sorted. The restore leaves out their
+    /// saved records, and fails with [`Gap`](crate::eventstore::BackupError::Gap) at its end.
+    pub gaps: Vec<String>,
 }
 
 /// Two histories of one stream that differ.
@@ -48,9 +51,6 @@ pub struct StreamConflict {
     /// Whether the loser would have won, but would replace more than one Raft command may hold:
     /// 1,000 events or 8 MiB.
     pub is_too_large: bool,
-    /// Whether the store wins because its stream lacks an event before its last one. A restore does
-    /// not change such a stream.
-    pub has_gap: bool,
 }
 
 /// The events that the store or a file has in one stream.

@@ -91,12 +91,12 @@ pub(super) async fn restore(
     let files = Arc::from(files);
     report(RestoreStage::Comparing);
     let work = plan(store, &files, Winner::Longest, &progress).await?;
-    let (result, total) = (Box::new(work.plan.report.clone()), work.plan.len());
+    let (mut result, total) = (Box::new(work.plan.report.clone()), work.plan.len());
     if !result.conflicts.is_empty() && !may_replace {
         return Err(BackupError::NeedsReplace(result));
     }
     if total == 0 {
-        return Ok(*result);
+        return unless_gaps(result);
     }
     report(RestoreStage::Writing);
     Box::pin(apply(store, &work, |done| progress(done, Some(total)))).await?;
@@ -104,9 +104,20 @@ pub(super) async fn restore(
     report(RestoreStage::Comparing);
     let again = plan(store, &files, Winner::Longest, &progress).await;
     compact_after(store, total).await;
-    match again?.plan.len() {
-        0 => Ok(*result),
+    let again = again?;
+    // Take the gaps of the second plan, because a late write can leave one at any time.
+    result.gaps.clone_from(&again.plan.report.gaps);
+    match again.plan.len() {
+        0 => unless_gaps(result),
         left => Err(BackupError::Unfinished { left, plan: result }),
+    }
+}
+
+/// Returns the result of a restore that has carried out all of `plan`.
+fn unless_gaps(plan: Box<RestorePlan>) -> Result<RestorePlan, BackupError> {
+    match plan.gaps.is_empty() {
+        true => Ok(*plan),
+        false => Err(BackupError::Gap(plan)),
     }
 }
 

@@ -88,6 +88,12 @@ impl Plan {
         names.sort_unstable_by_key(|name| (family(name), *name));
         names.dedup();
         let (mut plan, mut changed) = (Plan::default(), BTreeMap::new());
+        // Leave out each family with a gap, unless the store keeps all names anyway. No history can
+        // replace such a stream, and one that is set aside would never get its name back.
+        let with_gap = stored.with_gap.iter().filter(|_| winner == Winner::Longest);
+        plan.report.gaps = with_gap.clone().map(shown).collect();
+        let left_out = BTreeSet::from_iter(with_gap.map(family));
+        names.retain(|name| !left_out.contains(family(name)));
         for names in names.chunk_by(|one, next| family(one) == family(next)) {
             let events = |name: &&Term| ((*name).clone(), stored.fingerprints.events(name).into());
             let mut planner = Planner {
@@ -103,7 +109,7 @@ impl Plan {
             };
             changed.extend(planner.after.into_iter().filter(is_changed));
         }
-        plan.snapshots = snapshots::plan(stored, files, &changed);
+        plan.snapshots = snapshots::plan(stored, files, &changed, &left_out);
         plan.renamed += plan.snapshots.renamed;
         plan.report.restored_snapshots = plan.snapshots.saved.len() as u64;
         plan.report.moved_snapshots = plan.snapshots.moved.len() as u64;
@@ -219,12 +225,6 @@ impl<'a> Planner<'a, '_> {
     fn choose(&self, stream: &'a Term, rule: Winner) -> Result<Choice<'a>, FormatError> {
         let own = self.events(None, stream);
         let (mut winner, mut too_large) = (None, Vec::new());
-        // Leave a stream with a gap to the store. Its events behind the gap are not all known, so
-        // they could not be moved.
-        let rule = match self.stored.with_gap.contains_key(stream) {
-            true => Winner::Stored,
-            false => rule,
-        };
         for file in 0..self.files.len() {
             let events = self.events(Some(file), stream);
             let may_win =
@@ -310,12 +310,10 @@ impl<'a> Planner<'a, '_> {
                 continue;
             }
             let fork = shared(events, won);
-            let with_gap = self.stored.with_gap.get(stream).copied();
             let history = |source: Source| {
-                let length = with_gap.filter(|_| source.is_none());
                 Ok::<_, FormatError>(History {
                     file: source.map(|file| self.files[file].path.clone()),
-                    length: length.unwrap_or(self.events(source, stream).len() as u64),
+                    length: self.events(source, stream).len() as u64,
                     first_time: self.time(source, stream, fork)?.and_then(time),
                 })
             };
@@ -326,7 +324,6 @@ impl<'a> Planner<'a, '_> {
                 winner: history(choice.winner)?,
                 loser: history(source)?,
                 is_too_large,
-                has_gap: with_gap.is_some(),
             };
             self.plan.report.conflicts.push(conflict);
             reported.push(events);
@@ -387,8 +384,8 @@ impl<'a> Planner<'a, '_> {
             return;
         };
         // Allow a second copy of an event that another history of the file has at the same version.
-        // 0.3.0 has put whole histories into conflict streams, and those stay as they are. A stream
-        // that begins with `events` is not another history, or each event could be copied again.
+        // 0.3.0 has put whole histories into conflict streams, and those stay as they are. Ignore
+        // the streams that begin with `events`, because each event would otherwise be allowed.
         let others = self
             .family(Some(file))
             .filter(|other| !other.starts_with(events));

@@ -89,10 +89,12 @@ impl<'a> Forks<'a> {
     }
 }
 
+/// Plans all snapshots but those of the families in `left_out`.
 pub(super) fn plan<'a>(
     stored: &'a Stored,
     files: &'a [SavedFile],
     changed: &'a Changed<'a>,
+    left_out: &BTreeSet<&[u8]>,
 ) -> SnapshotPlan {
     let (stored, mut plan) = (&stored.fingerprints, SnapshotPlan::default());
     let mut after = After {
@@ -117,6 +119,9 @@ pub(super) fn plan<'a>(
         for (snapshot @ (key, hash), offset) in
             table.snapshots.iter().zip(file.offsets.snapshots.values())
         {
+            if left_out.contains(family(&key.stream)) {
+                continue;
+            }
             // Skip a snapshot that an earlier restore has moved. The file of a continuous backup
             // keeps it under its old name, too, beside the events that have replaced its own. Only
             // a stream with superseded events can have been replaced.

@@ -14,8 +14,8 @@ use crate::eventstore::backup::requests::{PAGE, Records};
 use crate::eventstore::backup::table::Table;
 use crate::term::Term;
 
-/// Stands for a missing event among the fingerprints of a stream that has a gap. No history begins
-/// with such a stream, so no plan extends it.
+/// The fingerprint for a version that a stream lacks before its last one: a *gap*. It equals no
+/// saved event, so no plan extends that stream.
 const MISSING: u64 = 0;
 
 /// What a store has of the families of some files. A family that has all saved events in their
@@ -29,8 +29,8 @@ pub(super) struct Stored {
     pub(super) times: HashMap<u64, i64>,
     /// The families that have a conflict stream.
     pub(super) conflicted: BTreeSet<Vec<u8>>,
-    /// The streams that lack an event before their last one, each with its number of events.
-    pub(super) with_gap: BTreeMap<Term, u64>,
+    /// The streams that have a gap.
+    pub(super) with_gap: Vec<Term>,
 }
 
 impl Stored {
@@ -89,25 +89,21 @@ impl Stored {
         });
         reading.read(Vec::from_iter(rest), &[]).await?;
 
-        reading.stored.with_gap = confirm_gaps(store, reading.gaps).await?;
+        confirm_gaps(store, &reading.gaps).await?;
+        reading.stored.with_gap = reading.gaps.into_keys().collect();
         reading.stored.revisions = listing.snapshots.into_iter().collect();
         Ok(reading.stored)
     }
 }
 
-/// Checks that each stream of `gaps` still lacks the event of that version although it has more
-/// events than that, and returns the length of each. Events are also missing if the store was reset
-/// while it was read, and a plan would then send their histories to conflict streams.
-async fn confirm_gaps(
-    store: &impl Records,
-    gaps: BTreeMap<Term, u64>,
-) -> Result<BTreeMap<Term, u64>, BackupError> {
+/// Checks that each gap is still there. Events are also missing if the store was reset while it was
+/// read, and a plan would then send their histories to conflict streams.
+async fn confirm_gaps(store: &impl Records, gaps: &BTreeMap<Term, u64>) -> Result<(), BackupError> {
     if gaps.is_empty() {
-        return Ok(gaps);
+        return Ok(());
     }
-    let mut lengths = BTreeMap::from_iter(store.list().await?.streams);
-    lengths.retain(|stream, _| gaps.contains_key(stream));
-    for (stream, version) in &gaps {
+    let lengths = BTreeMap::from_iter(store.list().await?.streams);
+    for (stream, version) in gaps {
         let key = Key::event(stream, *version);
         let is_gap = lengths.get(stream).is_some_and(|length| length > version)
             && store.fetch(std::slice::from_ref(&key)).await? == [None];
@@ -115,7 +111,7 @@ async fn confirm_gaps(
             return Err(BackupError::Reset(key.to_string()));
         }
     }
-    Ok(lengths)
+    Ok(())
 }
 
 struct Reading<'a, S, P> {
