@@ -53,7 +53,11 @@ fn erase(ground: &mut OpenStore, places: &[(u64, u64)]) -> TempDir {
 
 fn a_restore_leaves_it_out_and_fails(ground: &mut OpenStore) {
     let directory = erase(ground, &[(4, 5)]);
-    let said = run(ground, &directory, "beamlink events restore saved 2>&1", 17);
+    ground.append("next", Any, "late").unwrap();
+    let said = run(ground, &directory, "beamlink events restore saved", 17);
+    assert!(said.contains("gap: it has a gap in the store"), "{said}");
+    let restore = "beamlink events restore saved --replace 2>&1";
+    let said = run(ground, &directory, restore, 17);
     assert!(said.contains("stored 251 events and 0 snapshots"), "{said}");
     assert!(said.contains(r#"not restored: ["gap"]"#), "{said}");
     let lengths = ["gap", "gap.conflict-1", "long"].map(|name| length(ground, name));

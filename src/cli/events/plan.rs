@@ -11,6 +11,8 @@ use crate::cli::visit::Answer;
 /// Returns the answer of a restore that needs `--replace`, which `command` has.
 pub(super) fn proposal(store: &str, plan: &RestorePlan, command: &str) -> Answer {
     let mut lines = Vec::from_iter(plan.conflicts.iter().map(conflict));
+    let left_out = |stream| format!("{stream}: it has a gap in the store, and would be left out");
+    lines.extend(plan.gaps.iter().map(left_out));
     lines.push(format!("The restore would store {}.", totals(plan)));
     lines.push("It cannot be undone. If the files and the winners are right, run:".to_owned());
     lines.push(command.to_owned());

@@ -32,7 +32,7 @@ end,
 All = lists:zip3(lists:zip(lists:seq(0, length(Paths) - 1), Paths), Patterns, Values),
 %% Ask first whether any record exists. Usually none does, and then only compiled code runs for
 %% each record. If the first of a stream's events here is absent, so are the later ones, unless the
-%% stream has a gap. `Patterns` find such a gap, because they check the length of each stream once.
+%% stream has a gap. `Patterns` then refuse the write, because they check each stream's length once.
 {Skipped, New} =
     case lists:member(true, Run(fun lists:map/2, [fun khepri_tx:exists/1, Firsts], ro)) of
         false -> {[], All};

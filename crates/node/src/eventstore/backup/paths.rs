@@ -99,7 +99,7 @@ fn creation(records: &[Record], index: usize) -> Vec<Term> {
     let key = &records[index].key;
     let before = predecessor(records, index);
     // Check the length of the stream only once for each run of events, which finds a gap. A run
-    // that begins with version 0 is checked at version 1, because its stream may not exist before.
+    // that begins with version 0 is checked at version 1, because version 0 creates the stream.
     let is_later = key.source.is_none() && key.version > 0;
     let needs_length = is_later && (before.is_none() || key.version == 1);
     let on_stream = Vec::from_iter(needs_length.then(|| has_length(key.version)));

@@ -33,8 +33,9 @@ pub struct RestorePlan {
     /// The other saved streams that have a conflict stream, sorted. An interrupted restore may have
     /// changed them, and then their projections must be rebuilt, too.
     pub earlier_conflicts: Vec<String>,
-    /// The streams that lack a version before their last one, sorted. The restore leaves out their
-    /// saved records, and fails with [`Gap`](crate::eventstore::BackupError::Gap) at its end.
+    /// The streams in which the restore has found a gap, sorted: the store lacks a version before
+    /// their last one. The restore leaves out these streams and their conflict streams, and fails
+    /// with [`Gap`](crate::eventstore::BackupError::Gap) at its end.
     pub gaps: Vec<String>,
 }
 

@@ -88,8 +88,8 @@ impl Plan {
         names.sort_unstable_by_key(|name| (family(name), *name));
         names.dedup();
         let (mut plan, mut changed) = (Plan::default(), BTreeMap::new());
-        // Leave out each family with a gap, unless the store keeps all names anyway. No history can
-        // replace such a stream, and one that is set aside would never get its name back.
+        // Leave out each family with a gap, except for `--keep-both`. No history can replace such a
+        // stream, and one that is set aside would never get its name back.
         let with_gap = stored.with_gap.iter().filter(|_| winner == Winner::Longest);
         plan.report.gaps = with_gap.clone().map(shown).collect();
         let left_out = BTreeSet::from_iter(with_gap.map(family));

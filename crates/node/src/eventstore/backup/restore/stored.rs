@@ -97,7 +97,7 @@ impl Stored {
 }
 
 /// Checks that each gap is still there. Events are also missing if the store was reset while it was
-/// read, and a plan would then send their histories to conflict streams.
+/// read, and `--keep-both` would then send their histories to conflict streams.
 async fn confirm_gaps(store: &impl Records, gaps: &BTreeMap<Term, u64>) -> Result<(), BackupError> {
     if gaps.is_empty() {
         return Ok(());
