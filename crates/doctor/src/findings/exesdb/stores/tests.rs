@@ -667,8 +667,9 @@ fn a_loss_that_a_guest_reports_gives_the_restore_of_its_backup() {
     // The guest is not connected to these nodes, so its backup may be that of another cluster.
     for views in ["b:b:b", "a:a:a b:b:b"] {
         let advice = remedy(views, "zz_maint_ours@there", false).unwrap();
-        assert!(advice.starts_with("run the doctor again when the guest is connected."));
-        assert!(!advice.contains("restore"), "{advice}");
+        let expected = "run the doctor again when the guest is connected. If its cluster no \
+            longer exists, stop the guest, and keep its backup";
+        assert_eq!(advice, expected);
     }
 }
 
