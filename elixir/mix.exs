@@ -7,7 +7,7 @@ defmodule Beamlink.MixProject do
   def project do
     [
       app: :beamlink,
-      version: "0.4.0",
+      version: "0.5.0",
       elixir: "~> 1.14",
       description: "Runs Rust programs as nodes under an Elixir supervisor, and the beamlink command from mix",
       package: [licenses: ["MIT", "Apache-2.0"], links: %{"Source" => @repository}, files: @files],

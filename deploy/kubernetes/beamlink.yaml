@@ -94,7 +94,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: beamlink
-          image: beamlink:0.4.0
+          image: beamlink:0.5.0
           imagePullPolicy: IfNotPresent
           args:
             - join
