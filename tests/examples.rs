@@ -342,6 +342,53 @@ fn service_joins_from_an_env_file_with_its_server_ready() {
 }
 
 #[test]
+#[ignore = "system"]
+fn the_second_instance_of_the_singleton_takes_over() {
+    let source = include_str!("../examples/singleton.rs").split_once("\n\n");
+    assert!(include_str!("../docs/LIBRARY.md").contains(source.unwrap().1));
+    let host = Otp::chosen().and_then(|otp| Loopback::new(&otp, COOKIE, LIMIT));
+    on_ground(host, |host| {
+        let mut beams = host.beams(&["app", "other"]);
+        beams[1].value("Node.connect(:app@localhost) and :global.sync()");
+        let port = host.epmd.port().to_string();
+        let names = ["zz_maint_one@localhost", "zz_maint_two@localhost"];
+        let mut instances = Vec::from(names.map(|name| {
+            let env = [
+                ("RELEASE_COOKIE", COOKIE),
+                ("ERL_EPMD_PORT", &port),
+                ("BEAMLINK_NO_GOSSIP", "true"),
+                ("BEAMLINK_STATE_DIR", "none"),
+                ("BEAMLINK_PEER", APP),
+                ("BEAMLINK_NAME", name),
+            ];
+            (name, Program::start(&built("singleton"), None, &[], &env))
+        }));
+        for (_, instance) in &instances {
+            instance.wait_line(LIMIT, |line| line == "joined 2 members");
+        }
+        let holder = "with pid when is_pid(pid) <- :global.whereis_name(:double), do: node(pid)";
+        while !instances.is_empty() {
+            let running = Vec::from_iter(instances.iter().map(|(name, _)| *name)).join(" ");
+            beams[1].wait_until(&format!("({holder}) in ~w({running})a"), "true", LIMIT);
+            assert_eq!(
+                beams[1].value("GenServer.call({:global, :double}, 21)"),
+                "42"
+            );
+            let holder = beams[1].value(holder);
+            let at = instances
+                .iter()
+                .position(|(name, _)| holder.ends_with(name));
+            let (_, instance) = instances.remove(at.unwrap());
+            assert!(
+                instance
+                    .terminate(LIMIT)
+                    .is_some_and(|status| status.success())
+            );
+        }
+    });
+}
+
+#[test]
 #[ignore = "long"]
 fn service_serves_three_exesdb_nodes_through_a_restart() {
     const ON_NODEUP: &str = "spawn(fn -> :net_kernel.monitor_nodes(true); \

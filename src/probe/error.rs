@@ -2,7 +2,7 @@
 
 use super::name::name;
 use crate::NodeName;
-use crate::otp::erpc::RpcError;
+use crate::otp::erpc::{RpcError, missing_prefix};
 use crate::term::{Atom, Term, from_term};
 
 /// The warning that follows each advice to restart a node which has loaded ExESDB.
@@ -85,6 +85,9 @@ pub enum ProbeError {
     /// The module is not loaded.
     #[error("{0} has not loaded the module: check the name, or load it with code:ensure_loaded/1")]
     NotLoaded(NodeName),
+    /// The module is not loaded, and its name looks like an Elixir alias without `Elixir.`.
+    #[error("{0} has not loaded the module{hint}", hint = missing_prefix(.1.as_str()))]
+    NoPrefix(NodeName, Atom),
     /// The module is loaded, but has no function of this name and arity.
     #[error("{0} has no such function")]
     NoFunction(NodeName),
@@ -165,6 +168,14 @@ impl ProbeError {
             Reason::HeapLimit => ProbeError::HeapLimit,
             Reason::Busy => ProbeError::Busy,
             Reason::OldRelease(release) => ProbeError::NoTraceSessions(node, release),
+            Reason::NotLoaded(Term::Atom(module))
+                if !missing_prefix(module.as_str()).is_empty() =>
+            {
+                named(
+                    module.as_str().to_owned(),
+                    ProbeError::NoPrefix(node, module),
+                )
+            }
             Reason::NotLoaded(module) => named(name(&module), ProbeError::NotLoaded(node)),
             Reason::NoFunction(module, function, arity) => {
                 let number = Term::Int(arity.unwrap_or(0).into());

@@ -68,7 +68,8 @@ async fn has_exesdb(runtime: &Runtime, node: &NodeName) -> bool {
 pub(super) async fn check_atoms(runtime: &Runtime, node: &NodeName) -> Result<(), ProbeError> {
     let ask = |item| call::<u64>(runtime, node, "system_info", vec![Term::atom(item)]);
     match tokio::try_join!(ask("atom_limit"), ask("atom_count")) {
-        Ok((limit, count)) if limit.saturating_sub(count) < NEEDED_ATOMS => {
+        // A beamlink node reports the limit 0, which no BEAM does.
+        Ok((limit @ 1.., count)) if limit.saturating_sub(count) < NEEDED_ATOMS => {
             Err(ProbeError::AtomLimit {
                 node: node.clone(),
                 count,

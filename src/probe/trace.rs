@@ -154,11 +154,11 @@ impl TraceBuilder {
     /// Starts the trace on `node`, and waits until it is in effect.
     ///
     /// # Errors
-    /// Fails with [`ProbeError::NotLoaded`], [`ProbeError::NoFunction`],
+    /// Fails with [`ProbeError::NotLoaded`], [`ProbeError::NoPrefix`], [`ProbeError::NoFunction`],
     /// [`ProbeError::BadPattern`], [`ProbeError::NoTraceSessions`], [`ProbeError::NoProcess`],
     /// [`ProbeError::Elsewhere`], [`ProbeError::ControlWordInUse`] or
     /// [`ProbeError::TooManyTraces`], and see [`Probe::start`](super::Probe::start). In a trace of
-    /// several functions, the first three come inside [`ProbeError::OfFunction`].
+    /// several functions, the first four come inside [`ProbeError::OfFunction`].
     pub async fn start(self, runtime: &Runtime, node: &NodeName) -> Result<Trace, ProbeError> {
         let is_single = self.functions.len() == 1;
         let wanted = self.functions.into_iter().map(|(module, function, head)| {

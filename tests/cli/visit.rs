@@ -82,6 +82,9 @@ fn a_node_of_ours_is_visited() {
     for words in [&["rpc", &peer, "1"][..], &["rpc", &peer, "--erlang", "1"]] {
         expect(&visit(words), 17, "", "cannot evaluate code");
     }
+    for command in ["inspect", "top", "logs"] {
+        expect(&visit(&[command, &peer]), 17, "", "it is not a BEAM");
+    }
     join.signal("TERM");
     let (_, log) = join.end();
     let visitors: Vec<&str> = log.lines().filter(|line| line.contains("nodeup")).collect();

@@ -5,7 +5,7 @@
 //! phoenix_pubsub, the BEAMs run the real PubSub. Otherwise they run `Fixture.PubSub`, which sends the same messages.
 
 mod churn;
-mod first_connection;
 mod ground;
+mod joining;
 mod pg;
 mod pubsub;

@@ -2,10 +2,12 @@
 
 use std::io::Read as _;
 
+use beamlink::probe::Trace;
+use beamlink::term::Atom;
 use interop::ChildGuard;
 use serde_json::Value;
 
-use crate::visit::ground::{LIMIT, PEER, Said, Target, signal, with_each};
+use crate::visit::ground::{COOKIE, LIMIT, PEER, Said, Target, signal, with_each};
 
 const ECHO: &str = "Fixture.Incident.echo/1";
 const WORD: &str = ":erlang.system_info(:trace_control_word)";
@@ -18,6 +20,19 @@ fn with_sessions(mut test: impl FnMut(&mut Target)) {
             return test(ground);
         }
         ground.expect_failure(&["trace", PEER, ECHO], 17, &["OTP 27 or later"]);
+    });
+}
+
+#[test]
+fn the_library_names_a_missing_prefix() {
+    with_sessions(|ground| {
+        let visit = beamlink::connect(PEER).cookie(COOKIE);
+        let visit = visit.epmd_port(ground.epmd.port()).into_future();
+        let app = ground.run(visit).unwrap();
+        let [module, function] = ["Fixture.Incident", "echo"].map(Atom::from_static);
+        let trace = Trace::of(module, function).start(app.runtime(), app.peer());
+        let error = ground.run(trace).unwrap_err().to_string();
+        assert!(error.ends_with("\"Elixir.Fixture.Incident\""), "{error}");
     });
 }
 

@@ -7,6 +7,7 @@ mod appearing;
 mod avoiding;
 mod collisions;
 mod discovering;
+mod joining;
 mod reporting;
 mod surveying;
 mod unresolved;
@@ -27,6 +28,7 @@ use self::avoiding::Watch;
 use self::collisions::Collisions;
 use self::discovering::Discovering;
 use self::unresolved::Unresolved;
+use super::joining::Joining;
 use super::libraries::{self, LibrariesOfPeers, PeerLibraries, Warning};
 use super::notice::{Notice, Wording};
 use super::visibility::Visibility;
@@ -61,6 +63,7 @@ pub(crate) struct DriverSettings {
     pub(crate) hidden_events: Option<UnboundedReceiver<PeerEvent>>,
     /// Becomes true when the node may look for peers and dial them.
     pub(crate) joined: watch::Receiver<bool>,
+    pub(crate) joining: Arc<Joining>,
     pub(crate) dist_port: u16,
     pub(crate) gossip: Option<Gossip>,
     pub(crate) wording: Wording,
@@ -132,6 +135,7 @@ pub(crate) struct Driver {
     displaced: bool,
     /// `None` once the node has joined.
     joined: Option<watch::Receiver<bool>>,
+    joining: Arc<Joining>,
     dist_port: u16,
     gossip: Option<Gossip>,
     wording: Wording,
@@ -183,6 +187,7 @@ impl Driver {
             watches: HashMap::new(),
             displaced: false,
             joined: Some(settings.joined),
+            joining: settings.joining,
             dist_port: settings.dist_port,
             gossip: settings.gossip,
             wording: settings.wording,
@@ -216,6 +221,7 @@ impl Driver {
             () = self.drive(&mut peers) => {}
         }
         self.discovering.abort();
+        self.joining.stop();
         self.runtime.stop();
         self.visibility.stop_hidden_node();
         self.shared.end();
@@ -234,6 +240,7 @@ impl Driver {
             let visibility_changed = self.visibility.changed();
             self.follow_visibility();
             self.carry_out_actions();
+            self.report_members();
             let wakeup = self.membership.next_wakeup();
             let wakeup = wakeup.filter(|_| !self.displaced && self.joined.is_none());
             let wakeup = wakeup.and_then(|at| self.instant_at(at));
@@ -254,6 +261,7 @@ impl Driver {
                 _ = mesh.tick() => {
                     self.ask_random_member();
                     self.ask_while_hidden();
+                    self.follow_list();
                     self.shared.set_refusing(self.membership.refusing(self.now()));
                     self.warn_if_kept_out();
                     self.forget_advice();

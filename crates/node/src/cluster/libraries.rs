@@ -271,7 +271,7 @@ pub(super) async fn warnings(
 ) -> Vec<Warning> {
     let (own, mut warnings) = (runtime.name(), Vec::new());
     for _ in 0..=ECRON_RETRIES {
-        let Ok(signs) = Signs::of(runtime, &peer.name, own, LIMIT).await else {
+        let Ok(signs) = Signs::of(runtime, &peer.name, None, own, LIMIT).await else {
             break;
         };
         warnings = signs.warnings(own, peer.hidden);

@@ -440,6 +440,21 @@ impl Membership {
         members.filter_map(move |(node, record)| visible(record).then_some(node))
     }
 
+    /// Returns the known members that are not connected, each with the failure of the last attempt,
+    /// and whether it seems to run.
+    pub(super) fn missing_members(
+        &self,
+        now: Duration,
+    ) -> impl Iterator<Item = (&NodeName, Option<&Refusal>, bool)> {
+        let records = self.records.iter();
+        let missing =
+            records.filter(|(node, record)| !record.is_connected() && node.is_of_member());
+        missing.map(move |(node, record)| {
+            let refusal = record.refusal.as_ref().map(|(_, refusal)| refusal);
+            (node, refusal, record.is_running(now, &self.config))
+        })
+    }
+
     /// Returns the state of every known node, sorted by name.
     pub fn snapshot(&self, now: Duration) -> Vec<NodeView> {
         let records = self.records.iter();

@@ -7,9 +7,8 @@ use std::time::Duration;
 
 use crate::NodeName;
 use crate::log;
-use crate::otp::erpc::{self, Request};
+use crate::otp::erpc::{self, Request, RpcError};
 use crate::runtime::Runtime;
-use crate::term::Atom;
 
 /// How often the peers are asked.
 pub(super) const INTERVAL: Duration = Duration::from_secs(3);
@@ -18,15 +17,16 @@ pub(super) const AT_ONCE: usize = 64;
 /// How long to wait for an answer.
 const LIMIT: Duration = Duration::from_secs(5);
 
-/// Returns the visible nodes that `peer` is connected to, or none if it does not answer.
+/// Returns the visible nodes that `peer` is connected to.
+pub(super) async fn ask(runtime: &Runtime, peer: &NodeName) -> Result<Vec<NodeName>, RpcError> {
+    let request = Request::of(peer, ("erlang", "nodes"), Vec::new()).timeout(LIMIT);
+    Ok(NodeName::all_in(&erpc::call(runtime, request).await?))
+}
+
+/// Does the same as [`ask`], but returns no nodes if `peer` does not answer.
 pub(super) async fn nodes_of(runtime: &Runtime, peer: &NodeName) -> Vec<NodeName> {
-    let (module, function) = (Atom::from_static("erlang"), Atom::from_static("nodes"));
-    let request = Request::new(peer, &module, &function, Vec::new()).timeout(LIMIT);
-    match erpc::call(runtime, request).await {
-        Ok(nodes) => NodeName::all_in(&nodes),
-        Err(error) => {
-            log!(debug, %peer, %error, "the peer did not report its connections");
-            Vec::new()
-        }
-    }
+    ask(runtime, peer).await.unwrap_or_else(|error| {
+        log!(debug, %peer, %error, "the peer did not report its connections");
+        Vec::new()
+    })
 }

@@ -100,7 +100,8 @@
 //!
 //! The first dial of a configured peer is immediate. The grace period starts again after a lost
 //! connection, and after an attempt that did not reach the peer. A lost peer that runs neither
-//! ExESDB nor Swarm gets none.
+//! ExESDB nor Swarm gets none. Before a program first [acts on all nodes](crate::Node::joined), it
+//! asks a member how long each listed node has run, and dials those that have booted at once.
 //!
 //! # Guarantees
 //! - The state machine never closes a visible connection. Other parts of the node can, for example
@@ -140,6 +141,7 @@ mod event;
 #[doc(hidden)]
 pub mod exesdb;
 mod failure;
+mod joining;
 mod libraries;
 mod membership;
 mod mesh;
@@ -179,6 +181,7 @@ pub use snapshot::{NodeState, NodeView};
 
 pub(crate) use demand::Demand;
 pub(crate) use driver::{Driver, DriverSettings};
+pub(crate) use joining::Joining;
 pub(crate) use libraries::ring_safe_name;
 pub(crate) use name_form::{NameForm, is_beam};
 pub(crate) use overview::Request;

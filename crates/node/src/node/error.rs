@@ -12,7 +12,7 @@ use crate::otp::pg::JoinError;
 use crate::otp::pubsub::{PubSubError, SubscriptionError};
 use crate::otp::registry::RegistryError;
 use crate::otp::supervisor::{ChildError, SupervisorError};
-use crate::runtime::{DialError, Exit, NameError, SendError, SpawnError};
+use crate::runtime::{DialError, Exit, NameError, NotJoined, SendError, SpawnError};
 use crate::term::{AtomError, DecodeError, DeserializeError, ParseError, SerializeError, Term};
 use crate::{NodeNameError, dist, epmd, gossip, otp, runtime, term, tls};
 
@@ -47,6 +47,9 @@ pub enum Error {
     /// The node did not start.
     #[error(transparent)]
     Start(#[from] StartError),
+    /// The node has not joined its cluster.
+    #[error(transparent)]
+    NotJoined(#[from] NotJoined),
     /// Connecting to a peer failed.
     #[error(transparent)]
     Dial(#[from] DialError),
@@ -221,6 +224,7 @@ exit_from!(
     AtomError,
     ParseError,
     StartError,
+    NotJoined,
     ParentError,
     ChildError,
     SupervisorError,

@@ -102,7 +102,8 @@ methods_of! { Node, NodeHandle => {
     }
 
     /// Calls the same function on all `peers` concurrently. Returns the results in the order of
-    /// `peers`.
+    /// `peers`. If you take those from [`members`](Self::members), wait until the node has
+    /// [joined](Self::joined) first.
     pub async fn multicall(
         &self,
         peers: &[NodeName],

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 
-use crate::cluster::{Shared, Visibility};
+use crate::cluster::{Joining, Shared, Visibility};
 use crate::runtime::{PeerAddress, Runtime};
 
 /// A handle for using a [`Node`](super::Node) from a web handler, a task or a
@@ -42,8 +42,7 @@ pub struct NodeHandle {
     /// Whether the node may look for peers and accept BEAMs. After `NodeBuilder::prepare`, it is
     /// false until `Unjoined::join`, unless the node is supervised.
     pub(super) joined: watch::Sender<bool>,
-    /// Whether the node has discovery or peers, and so connects by itself once it has joined.
-    pub(super) finds_peers: bool,
+    pub(super) joining: Arc<Joining>,
     /// Its sender is dropped when the node stops.
     pub(super) ended: watch::Receiver<()>,
 }
@@ -56,9 +55,7 @@ impl NodeHandle {
     /// Lets the node look for its cluster, and accept its nodes.
     pub(super) fn join(&self) {
         self.joined.send_replace(true);
-        if self.finds_peers {
-            self.runtime.expect_first_connection();
-        }
+        self.joining.begin();
     }
 }
 

@@ -5,7 +5,7 @@ use futures_util::future::BoxFuture;
 use super::{Node, NodeHandle, Observer};
 use crate::NodeName;
 use crate::cluster::{Events, MemberEvents};
-use crate::runtime::{DialError, Runtime};
+use crate::runtime::{DialError, Need, NotJoined, Runtime};
 
 /// Writes the same methods for several types. Each of these types has a function `inner` that returns a [`NodeHandle`].
 macro_rules! methods_of {
@@ -26,6 +26,8 @@ methods_of! { Node, NodeHandle, Observer => {
     /// Visitors, remote shells and other hidden nodes are not members. Neither are guests such as
     /// `zz_maint_beamlink`, which run no Elixir code. While this node is hidden itself, it cannot
     /// see that a peer is hidden, and knows such tools only by their usual names.
+    ///
+    /// The list is a snapshot, so wait until the node has [joined](Node::joined) first.
     pub fn members(&self) -> Vec<NodeName> {
         self.inner().shared.members()
     }
@@ -50,7 +52,8 @@ methods_of! { Node, NodeHandle, Observer => {
     }
 
     /// Returns the visible nodes that are connected now, as `Node.list()` does. That list is empty
-    /// on a hidden node; see [`Node::members`].
+    /// on a hidden node; see [`Node::members`]. It is a snapshot, so wait until the node has
+    /// [joined](Node::joined) first.
     pub fn nodes(&self) -> Vec<NodeName> {
         self.inner().shared.nodes()
     }
@@ -70,6 +73,35 @@ methods_of! { Node, NodeHandle => {
     /// Returns the [`Runtime`] that manages the node's processes and connections.
     pub fn runtime(&self) -> &Runtime {
         &self.inner().runtime
+    }
+
+    /// Waits until this node is connected to its whole cluster.
+    ///
+    /// It waits for a [member](Node::members), until 15 s after joining began. Another guest counts
+    /// only if no member is known. It then dials each node that this peer lists, and returns when
+    /// these dials have succeeded or failed. A member is dialled only once it has run for 4 s, and
+    /// a frozen one delays the result by about 12 s. All this happens once, even if the call is
+    /// cancelled. Broadcasts and the methods `ready` wait for it by themselves.
+    ///
+    /// Afterwards, a hidden node also connects to the nodes that join later. It skips each listed
+    /// node whose hash ring would give keys to it. A hidden node without peers or discovery dials
+    /// nobody, and for a supervised program this returns at once.
+    ///
+    /// ```no_run
+    /// # async fn example() -> Result<(), beamlink::Error> {
+    /// let node = beamlink::Node::from_env()?.start().await?;
+    /// node.joined().await?;
+    /// println!("the cluster has {:?}", node.members());
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// [`NotJoined`] says why no member has come. The node keeps looking, and a call succeeds once
+    /// a member has connected. The call does not wait before [`join`](super::Unjoined::join), or if
+    /// the node has neither peers nor discovery.
+    pub async fn joined(&self) -> Result<(), NotJoined> {
+        self.inner().runtime.joined(Need::Cluster).await
     }
 
     /// Connects to `peer`. By default, its port is looked up in the EPMD of its host.

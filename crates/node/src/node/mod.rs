@@ -38,6 +38,8 @@ use tokio::task::JoinHandle;
 
 #[doc(inline)]
 pub use crate::runtime::connect_error::ConnectError;
+#[doc(inline)]
+pub use crate::runtime::joining::NotJoined;
 pub use apply::Apply;
 #[doc(inline)]
 pub use beamlink_wire::via::{Via, ViaError};

@@ -11,7 +11,7 @@ use crate::otp::pg::JoinError;
 use crate::otp::pubsub::PubSubError;
 use crate::otp::registry::RegistryError;
 use crate::otp::supervisor::SupervisorError;
-use crate::runtime::{DialError, SendError, SpawnError};
+use crate::runtime::{DialError, NotJoined, SendError, SpawnError};
 use crate::term::Term;
 
 impl Error {
@@ -61,6 +61,8 @@ impl Error {
             Error::Start(_) | Error::Parent(_) => INVALID,
             Error::Connect(error) => of_connect(error),
             Error::Dial(error) => of_dial(error),
+            Error::NotJoined(error) => of_joining(error),
+            Error::PubSub(PubSubError::NotJoined(error)) => (of_joining(error).0, true),
             Error::Call(error) | Error::Registry(RegistryError::Call(error)) => of_call(error),
             Error::Rpc(error) | Error::Registry(RegistryError::Rpc(error)) => of_rpc(error),
             Error::Send(error)
@@ -160,6 +162,15 @@ fn of_dial(error: &DialError) -> Class {
         DialError::Stopped { .. } => INVALID,
         _ if Refusal::from(error).kind.wants_quiet() => INVALID,
         _ => UNAVAILABLE,
+    }
+}
+
+fn of_joining(error: &NotJoined) -> Class {
+    match error {
+        NotJoined::NotBegun | NotJoined::NoPeers | NotJoined::Stopped => INVALID,
+        NotJoined::HeartbeatsRejected | NotJoined::Refused { .. } => INVALID,
+        NotJoined::NotFound | NotJoined::Unanswered(_) => UNAVAILABLE,
+        NotJoined::Unreachable { .. } | NotJoined::Pending { .. } => UNAVAILABLE,
     }
 }
 

@@ -151,7 +151,8 @@ methods_of! { Node, NodeHandle => {
 
     /// Calls the GenServer registered as `name` on all `nodes` concurrently, as
     /// `GenServer.multi_call/4` does. Returns the replies, and an error for each node whose call
-    /// failed.
+    /// failed. If you take the nodes from [`members`](Self::members), wait until the node has
+    /// [joined](Self::joined) first.
     ///
     /// # Errors
     /// Fails if the request cannot be converted to a term.

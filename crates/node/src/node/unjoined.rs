@@ -14,7 +14,8 @@ use super::Node;
 pub struct Unjoined(pub(super) Node);
 
 impl Unjoined {
-    /// Begins to look for the cluster, and to accept its nodes. It waits for no connection.
+    /// Begins to look for the cluster, and to accept its nodes. It waits for no connection;
+    /// [`Node::joined`] does.
     #[must_use = "a node that is dropped leaves the cluster"]
     pub fn join(self) -> Node {
         self.0.handle.join();

@@ -18,6 +18,7 @@ mod attached;
 pub(crate) mod connect_error;
 mod cookies;
 mod counters;
+pub(crate) mod joining;
 pub mod memory;
 mod peers;
 mod processes;
@@ -38,6 +39,7 @@ use tokio::sync::{SetOnce, watch};
 
 pub(crate) use connect_error::ConnectError;
 pub use counters::{Calls, Counters, LATENCY_BOUNDS, Mailboxes, PeerUsage};
+pub(crate) use joining::{Joiner, Need, NotJoined};
 #[cfg(test)]
 pub(crate) use peers::{AcceptVerdict, AttemptId, DialVerdict, ReachVerdict, UpVerdict};
 pub(crate) use peers::{Claim, IfAlive, Visited, ask_name, ask_name_by, lasting_host};
@@ -70,7 +72,7 @@ use crate::{Cookie, NodeName};
 use attached::Attached;
 use cookies::Cookies;
 pub(crate) use peers::Connection;
-use peers::{Challenges, FirstConnection, Noks, UserTimeouts, ticker};
+use peers::{Challenges, Noks, UserTimeouts, ticker};
 use processes::{Budget, Entry, Handles, Lifecycle, Names, shrink};
 use reconnect::Reconnector;
 use shared::Shared;
@@ -164,7 +166,7 @@ struct Core {
     peers: RwLock<HashMap<Atom, Arc<Connection>>>,
     table: Mutex<ConnectionTable>,
     noks: Mutex<Noks>,
-    first_connection: FirstConnection,
+    joiner: OnceLock<Arc<dyn Joiner>>,
     /// Locked while a connection begins or ends, so that all processes notice these changes in the same order.
     changes: Mutex<Stopped>,
     common: Arc<Common>,
@@ -263,7 +265,7 @@ impl Runtime {
             peers: RwLock::default(),
             table: Mutex::new(ConnectionTable::new(settings.name.clone())),
             noks: Mutex::default(),
-            first_connection: FirstConnection::default(),
+            joiner: OnceLock::new(),
             changes: Mutex::default(),
             common,
             spawner: OnceLock::new(),

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use super::{Library, Warning};
 use crate::NodeName;
 use crate::cluster::multicall::{Answer, multicall};
-use crate::otp::erpc::{RpcError, Script};
+use crate::otp::erpc::{Rpc, RpcError, Script};
 use crate::runtime::Runtime;
 use crate::term::{Atom, Term, from_term};
 
@@ -161,17 +161,23 @@ impl Signs {
         bindings.fold(script, |script, (name, value)| script.bind(name, value))
     }
 
-    /// Asks the connected `peer` about the guest `own`, and waits up to `limit` for each answer.
+    /// Asks `peer` about the guest `own`, and waits up to `limit` for each answer. Without a
+    /// `relay`, the peer must be connected.
     pub(in crate::cluster) async fn of(
         runtime: &Runtime,
         peer: &NodeName,
+        relay: Option<&NodeName>,
         own: &NodeName,
         limit: Duration,
     ) -> Result<Signs, RpcError> {
         // Send `status.erl` first, because `signs.erl` is large and most nodes do not need it.
-        let loaded: LoadedLibraries = LoadedLibraries::script().run(runtime, peer, limit).await?;
+        let run = |script: Script| {
+            let request = script.request(peer).relayed_by(relay).timeout(limit);
+            Rpc::new(runtime, Ok(request))
+        };
+        let loaded: LoadedLibraries = run(LoadedLibraries::script()).value().await?;
         if loaded.has_any() {
-            return packed_script(own).run(runtime, peer, limit).await;
+            return run(packed_script(own)).value().await;
         }
         Ok(Signs {
             is_complete: true,
@@ -201,6 +207,24 @@ impl Signs {
     /// Returns whether a library of the node would give work to this node.
     pub(in crate::cluster) fn has_any(&self) -> bool {
         !self.rings.is_empty() || !self.hides.is_empty()
+    }
+
+    /// Returns a hash ring that would give keys to the guest `own`. A ring that cannot be read
+    /// counts as having the default lists.
+    pub(in crate::cluster) fn ring_for(&self, own: &NodeName) -> Option<Ring> {
+        let mut unreadable = self.unreadable.iter().copied();
+        let by_default = unreadable.find(|library| !library.ignores(own, true));
+        let by_default = by_default.map(|library| Ring {
+            library,
+            ignores_safe_name: true,
+            creation: 0,
+        });
+        self.rings.first().copied().or(by_default)
+    }
+
+    /// Returns whether the node has such a ring, has not told, or may be about to start one.
+    pub(in crate::cluster) fn may_have_ring_for(&self, own: &NodeName) -> bool {
+        self.ring_for(own).is_some() || !self.is_complete || self.boots_with.is_some()
     }
 
     /// Returns whether the node's visible connection must stay open. Pow and Mnesiac can delete

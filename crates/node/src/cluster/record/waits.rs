@@ -72,6 +72,19 @@ impl Record {
         is_refusing.then(|| (kind, self.not_before.saturating_sub(now)))
     }
 
+    /// Returns whether this unconnected node seems to run: it has refused us, or was recently heard
+    /// or listed by a peer. Look-ups do not count, because one with a known port always succeeds.
+    pub(in crate::cluster) fn is_running(&self, now: Duration, config: &MembershipConfig) -> bool {
+        let mut signs = self
+            .heard
+            .map(|(at, _)| at)
+            .into_iter()
+            .chain(self.known_at);
+        let refusal = self.refusal.as_ref();
+        refusal.is_some_and(|(_, refusal)| refusal.kind.wants_quiet())
+            || signs.any(|at| now <= at.saturating_add(config.expiry))
+    }
+
     /// Ends the long wait that a refusal has caused, because its reason is gone.
     pub(in crate::cluster) fn forget_refusal(&mut self, config: &MembershipConfig) {
         if self.quiet && self.contact == Contact::Tried {

@@ -52,7 +52,7 @@ impl Visibility {
             let asked = Instant::now();
             // Wait for a late answer instead of asking again, because each unanswered question may
             // leave a process there. Box the future, because there is a task for each peer.
-            let Ok(signs) = Box::pin(Signs::of(node, peer, node.name(), BOOT)).await else {
+            let Ok(signs) = Box::pin(Signs::of(node, peer, None, node.name(), BOOT)).await else {
                 return;
             };
             // Leave the state alone if nothing was found, because each change wakes tasks.

@@ -511,6 +511,13 @@ impl Visibility {
         self.state.borrow().is_asking()
     }
 
+    /// Returns a member that is connected to the temporary hidden node, but not to this node.
+    pub(super) fn asked_member(&self) -> Option<NodeName> {
+        let (node, hidden) = (self.node.upgrade()?, self.hidden_node.borrow().clone()?);
+        let mut peers = hidden.runtime().peers().into_iter().map(|peer| peer.name);
+        peers.find(|peer| peer.is_of_member() && !node.is_connected(peer))
+    }
+
     pub(super) fn is_hiding(&self) -> bool {
         self.state.borrow().why_hidden().is_some()
     }

@@ -12,7 +12,8 @@ use tokio::time::timeout;
 
 use super::{HostFinder, NodeBuilder};
 use crate::cluster::{
-    self, AtGuestLimit, Demand, ListenAt, Shared, Visibility, VisibilityConfig, exesdb::ExEsdb,
+    self, AtGuestLimit, Demand, Joining, ListenAt, Shared, Visibility, VisibilityConfig,
+    exesdb::ExEsdb,
 };
 use crate::discovery::{EMPTY_SECRET, Heartbeats, Origins, Prepared, Wanted, is_here};
 use crate::dist::HandshakeError;
@@ -275,6 +276,11 @@ impl NodeBuilder {
         let dials = self.cluster.dials;
         let finds_peers =
             self.gossip.is_some() || !self.strategies.is_empty() || !self.peers.is_empty();
+        let joining = Joining::new(&shared, &self.cluster, finds_peers, self.hidden);
+        // A supervised program follows the list of its parent instead.
+        if self.parent.is_none() {
+            runtime.join_by(joining.clone());
+        }
         let driver = cluster::Driver::new(cluster::DriverSettings {
             runtime: runtime.clone(),
             shared: shared.clone(),
@@ -288,6 +294,7 @@ impl NodeBuilder {
             visibility: visibility.clone(),
             hidden_events,
             joined: joined.subscribe(),
+            joining: joining.clone(),
             dist_port,
             gossip: self.gossip,
             wording: cluster::notice::Wording {
@@ -311,7 +318,7 @@ impl NodeBuilder {
             address,
             expects_exesdb: self.wording.expects_exesdb,
             joined,
-            finds_peers,
+            joining,
             ended: ended.clone(),
         };
         if joins {

@@ -20,8 +20,11 @@ pub use client::{Rpc, call, cast, multicall};
 pub(in crate::otp) use execute::raised;
 pub(in crate::otp) use guarded::{is_brief, parts};
 pub(crate) use peer_leader::SharedLeader;
+#[doc(hidden)]
+pub use request::missing_prefix;
 pub use request::{Request, RpcError};
 #[doc(hidden)]
 pub use script::{Callbacks, Script};
 pub(crate) use server::Erpc;
 pub use uptime::uptime;
+pub(crate) use uptime::uptime_via;

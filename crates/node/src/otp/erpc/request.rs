@@ -26,10 +26,7 @@ pub enum RpcError {
         stack: Term,
     },
     /// `undef`: there is no such function.
-    #[error(
-        "undef: there is no {}.{}/{arity} on the peer{}",
-        .module.as_str(), .function.as_str(), missing_prefix(.module.as_str())
-    )]
+    #[error("{}", undefined(.module.as_str(), .function.as_str(), *.arity))]
     Undefined {
         /// The module that was called.
         module: Atom,
@@ -65,8 +62,19 @@ pub enum RpcError {
     Answer(DeserializeError),
 }
 
+/// Returns the message for a function that the peer lacks.
+fn undefined(module: &str, function: &str, arity: usize) -> String {
+    // Every BEAM has the function that evaluates our scripts, so name the real cause.
+    if (module, function, arity) == ("erl_eval", "expr", 5) {
+        return "the peer cannot evaluate code, because it is not a BEAM".to_owned();
+    }
+    let hint = missing_prefix(module);
+    format!("undef: there is no {module}.{function}/{arity} on the peer{hint}")
+}
+
 /// Returns a hint if `module` looks like an Elixir alias, which is not the name of its module.
-fn missing_prefix(module: &str) -> String {
+/// Returns an empty string otherwise.
+pub fn missing_prefix(module: &str) -> String {
     if module.starts_with(char::is_uppercase) && !module.starts_with("Elixir.") {
         format!("; the name of an Elixir module is \"Elixir.{module}\"")
     } else {
@@ -160,8 +168,13 @@ impl Request {
     ///
     /// The relay connects to the peer if necessary. The function's output and logs stay on the
     /// peer.
-    pub fn via(mut self, relay: &NodeName) -> Request {
-        self.relay = Some(relay.clone());
+    pub fn via(self, relay: &NodeName) -> Request {
+        self.relayed_by(Some(relay))
+    }
+
+    /// Does the same as [`Request::via`] if there is a `relay`.
+    pub(crate) fn relayed_by(mut self, relay: Option<&NodeName>) -> Request {
+        self.relay = relay.cloned();
         self
     }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::{Request, call};
 use crate::NodeName;
 use crate::runtime::Runtime;
-use crate::term::{Atom, Term};
+use crate::term::Term;
 
 /// Returns how long `peer` has been running, or `None` if it is not a BEAM or does not answer
 /// within `limit`.
@@ -13,13 +13,19 @@ use crate::term::{Atom, Term};
 /// This function reads the peer's monotonic clock. It avoids `erlang:statistics(wall_clock)`, which
 /// resets a timer that a program on the peer may rely on.
 pub async fn uptime(runtime: &Runtime, peer: &NodeName, limit: Duration) -> Option<Duration> {
-    let erlang = Atom::from_static("erlang");
+    uptime_via(runtime, peer, None, limit).await
+}
+
+/// Does the same as [`uptime`], through a [`relay`](Request::via) if one is given.
+pub(crate) async fn uptime_via(
+    runtime: &Runtime,
+    peer: &NodeName,
+    relay: Option<&NodeName>,
+    limit: Duration,
+) -> Option<Duration> {
     let ask = |function, arguments| {
-        let function = Atom::from_static(function);
-        call(
-            runtime,
-            Request::new(peer, &erlang, &function, arguments).timeout(limit),
-        )
+        let request = Request::of(peer, ("erlang", function), arguments);
+        call(runtime, request.relayed_by(relay).timeout(limit))
     };
     let second = vec![Term::from(1), Term::atom("second"), Term::atom("native")];
     let (start, now, second) = tokio::try_join!(

@@ -37,10 +37,12 @@ mod wire;
 
 use std::collections::HashMap;
 use std::fmt;
-use std::sync::{Arc, Mutex};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use futures_util::future::join_all;
 use serde::Serialize;
+use tokio::time::Instant;
 
 use crate::runtime::{Caller as _, Held, Line, NameError, Runtime, SendError, Shareable, When};
 use crate::term::{Atom, Pid, Term, Typed};
@@ -80,6 +82,10 @@ struct Handle {
     /// The connection over which this scope last exchanged its members with the peer. Only a
     /// visitor that reconnects sets it.
     exchanged: Mutex<Option<Line>>,
+    /// Until when broadcasts begin with an exchange of members, while none has ended.
+    first_exchange_ends: OnceLock<Instant>,
+    /// Whether an exchange has ended, even by a timeout, since the node joined its cluster.
+    has_exchanged: AtomicBool,
 }
 
 impl Shareable for Handle {
@@ -99,6 +105,8 @@ impl Groups {
                 core: Core::start(runtime, scope)?,
                 scope: scope.clone(),
                 exchanged: Mutex::default(),
+                first_exchange_ends: OnceLock::new(),
+                has_exchanged: AtomicBool::new(false),
             })
         });
         handle.map(|handle| Groups(Arc::new(handle)))
@@ -164,11 +172,15 @@ impl Groups {
 
     /// Sends a message to all members of a group, and returns the number of messages sent.
     ///
+    /// The first broadcast of a scope waits as [`ready`](Groups::ready) does. The members on this
+    /// node get the message before that.
+    ///
     /// This method waits while 256 KiB or more are queued for a member's node. A member that exits
     /// or disconnects in the meantime does not get the message.
     ///
     /// # Errors
-    /// Fails if the message cannot be encoded. On a visitor that
+    /// Fails if the message cannot be encoded. Fails with [`SendError::NotConnected`] if nobody got
+    /// the message, and a running member of the cluster could not be asked. On a visitor that
     /// [reconnects](crate::node::Connect::reconnect), fails with [`SendError::NotConnected`] and
     /// sends nothing, not even to local members, while the members of its node cannot be known.
     pub async fn broadcast(
@@ -178,7 +190,35 @@ impl Groups {
     ) -> Result<usize, SendError> {
         let group = group.into();
         self.restore().await.map_err(SendError::NotConnected)?;
-        let members = self.members(group);
+        if self.0.has_exchanged.load(Ordering::Acquire) {
+            return self.send_to(self.members(group), message).await;
+        }
+        // Box this rare future, so that it does not enlarge that of every broadcast.
+        Box::pin(self.first_broadcast(group, message)).await
+    }
+
+    async fn first_broadcast(
+        &self,
+        group: Term,
+        message: &(impl Serialize + Sync),
+    ) -> Result<usize, SendError> {
+        let local = self.local_members(group.clone());
+        let local = self.send_to(local, message).await?;
+        let exchanged = self.exchange_once().await;
+        let mut remote = self.members(group);
+        remote.retain(|pid| pid.node != *self.0.core.runtime.name().atom());
+        match (local + self.send_to(remote, message).await?, exchanged) {
+            (0, Err(node)) => Err(SendError::NotConnected(node)),
+            (count, _) => Ok(count),
+        }
+    }
+
+    /// Sends `message` to each of `members`, and returns the number of messages sent.
+    async fn send_to(
+        &self,
+        members: Vec<Pid>,
+        message: &(impl Serialize + Sync),
+    ) -> Result<usize, SendError> {
         let mut nodes: HashMap<Atom, Vec<Pid>> = HashMap::new();
         for pid in members {
             nodes.entry(pid.node.clone()).or_default().push(pid);

@@ -1,17 +1,21 @@
 //! Waits until the scopes of the peers and ours have exchanged their members.
 
+use std::sync::atomic::Ordering;
+
 use futures_util::future::join_all;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::{Groups, Handle, JoinError};
 use crate::dist::Flags;
 use crate::lock::Lock;
 use crate::otp::kept::{TURN_LIMIT, await_turn};
-use crate::runtime::{Line, Runtime};
+use crate::runtime::{Line, Need, Runtime};
 use crate::term::Atom;
+use crate::timer::after;
 
 impl Groups {
-    /// Waits until this node and all connected nodes have exchanged their group members.
+    /// Waits until this node has [joined](crate::Node::joined), and has exchanged its group members
+    /// with all connected nodes. It also returns `Ok` if no member of the cluster has come.
     ///
     /// [`Node::serve_parent`](crate::Node::serve_parent) does this automatically. The
     /// [module](super) has an example.
@@ -21,12 +25,32 @@ impl Groups {
     /// that [reconnects](crate::node::Connect::reconnect) cannot reach its node. The local
     /// processes remain in their groups.
     pub async fn ready(&self) -> Result<(), JoinError> {
+        // Ignore a failure, because the scope also exchanges its members with later nodes.
+        let _ = self.0.core.runtime.joined(Need::Cluster).await;
         self.synchronize().await.map_err(JoinError::Unconfirmed)
     }
 
-    /// Does the same as [`Groups::ready`], and returns the node that did not answer.
+    /// Does the same as [`Groups::ready`] for the first broadcasts. Returns a running member of the
+    /// cluster whose group members are unknown.
+    pub(super) async fn exchange_once(&self) -> Result<(), Atom> {
+        if let Err(error) = self.0.core.runtime.joined(Need::Cluster).await {
+            let member = error.running_member();
+            return member.map_or(Ok(()), |member| Err(member.atom().clone()));
+        }
+        // Stop trying when the first attempt would have timed out. Otherwise a frozen node would
+        // stall each broadcast of a caller that cancels it before that.
+        let end = self.0.first_exchange_ends.get_or_init(|| after(TURN_LIMIT));
+        if Instant::now() < *end {
+            return self.synchronize().await;
+        }
+        self.0.has_exchanged.store(true, Ordering::Release);
+        Ok(())
+    }
+
+    /// Exchanges the members with all connected nodes, and returns a node that did not answer.
     pub(in crate::otp) async fn synchronize(&self) -> Result<(), Atom> {
         let runtime = &self.0.core.runtime;
+        let has_joined = runtime.has_joined();
         let lasting = runtime.lasting_line(TURN_LIMIT).await?;
         let peers = runtime.peers();
         let expected = runtime.listed_except(&peers).into_iter();
@@ -42,6 +66,7 @@ impl Groups {
             }
         }
         let answers = join_all(nodes.iter().map(|node| self.exchange(node))).await;
+        self.0.has_exchanged.fetch_or(has_joined, Ordering::Release);
         answers.into_iter().collect::<Result<(), Atom>>()?;
         match lasting {
             // Fail if a visitor has lost its connection during the exchange, because it has no

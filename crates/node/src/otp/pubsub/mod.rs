@@ -31,7 +31,7 @@
 //!
 //! The library works with `phoenix_pubsub` 2.0 and later, with the default adapter and any pool
 //! size. A broadcast goes to all nodes that are connected at that moment, but a node that has just
-//! started [waits for its first connection](PubSub::broadcast). A
+//! started [first joins its whole cluster](crate::Node::joined). A
 //! [supervised](crate::node::NodeBuilder::from_stdin) program reaches all nodes of its parent's
 //! cluster. A topic without subscribers is not an error, but a PubSub that no node has is:
 //! see [`PubSubError::NotRunning`].
@@ -67,7 +67,8 @@ use super::kept::TURN_LIMIT;
 use crate::NodeName;
 use crate::dist::Flags;
 use crate::runtime::{
-    Caller as _, Destination, NameError, PeerInfo, Runtime, SendError, When, memory,
+    Caller as _, Destination, NameError, Need, NotJoined, PeerInfo, Runtime, SendError, When,
+    memory,
 };
 use crate::term::{Atom, Pid, SerializeError, Term, to_term};
 use crate::throttle::log_throttled;
@@ -98,12 +99,17 @@ pub enum PubSubError {
     /// with it since this node started, and nothing subscribes to it here. The broadcast was sent
     /// all the same. A node that does not answer within a second counts as running it.
     ///
-    /// It is also the error if this node has never had a connection, and nothing subscribes here.
+    /// It is also the error if this node has not [joined](crate::Node::joined) a cluster, and
+    /// neither it nor a connected guest subscribes.
     #[error(
         "no connected node runs the PubSub {0:?}: check its spelling, see the log for refused \
          connections, or wait until the application has started"
     )]
     NotRunning(String),
+    /// A member of the cluster runs, but this node has not [joined](crate::Node::joined). Only the
+    /// subscribers here and on the connected nodes got the broadcast.
+    #[error("the broadcast has not reached the whole cluster: {0}")]
+    NotJoined(NotJoined),
     /// Another process of this node is registered under a name that subscriptions need.
     #[error("cannot subscribe: {0}")]
     Taken(NameError),
@@ -257,10 +263,10 @@ impl PubSub {
         Ok(Subscription::new(listener, topic, self.queue))
     }
 
-    /// Waits until all connected nodes send their broadcasts to the subscriptions of this node.
-    /// [`Node::serve_parent`](crate::Node::serve_parent) does this by itself. The [module](self)
-    /// has an example. It logs a warning if [no node runs the PubSub](PubSubError::NotRunning), and
-    /// does not wait for a first connection.
+    /// Waits until this node has [joined](crate::Node::joined), and all connected nodes send their
+    /// broadcasts to its subscriptions. [`Node::serve_parent`](crate::Node::serve_parent) does this
+    /// by itself. The [module](self) has an example. It only logs a warning if no member has come,
+    /// or if [no node runs the PubSub](PubSubError::NotRunning), because both may start later.
     ///
     /// # Errors
     /// [`PubSubError::Unconfirmed`] if a node does not answer within 5 s, or if a visitor that
@@ -269,39 +275,39 @@ impl PubSub {
     pub async fn ready(&self) -> Result<(), PubSubError> {
         let lasting = self.runtime.lasting_line(TURN_LIMIT).await;
         lasting.map_err(PubSubError::Unconfirmed)?;
+        let joined = self.runtime.joined(Need::Cluster).await;
         let ready = listener::ready(&self.runtime, &self.group).await;
         ready.map_err(PubSubError::Unconfirmed)?;
-        if let Err(error) = self.check_running().await {
+        if let Err(error) = joined {
+            log_throttled!(warn, %error, "the subscriptions get no broadcasts of members yet");
+        } else if let Err(error) = self.check_running(true).await {
             log_throttled!(warn, %error, "the subscriptions get no broadcasts yet");
         }
         Ok(())
     }
 
-    /// Fails if no node runs the PubSub.
-    async fn check_running(&self) -> Result<(), PubSubError> {
-        let has_had_connection = self.runtime.has_had_connection();
-        if has_had_connection && !self.existence.is_denied(&self.runtime, &self.group).await {
+    /// Fails if no node runs the PubSub. Unless this node `has_cluster`, it also fails if no peer
+    /// says that it does.
+    async fn check_running(&self, has_cluster: bool) -> Result<(), PubSubError> {
+        let is_denied = self.existence.is_denied(&self.runtime, &self.group).await;
+        if self.existence.is_known() || has_cluster && !is_denied {
             return Ok(());
         }
-        Err(self.not_running())
-    }
-
-    fn not_running(&self) -> PubSubError {
         let name = self.group.as_str().strip_circumfix("Elixir.", ADAPTER);
-        PubSubError::NotRunning(name.unwrap_or_default().to_owned())
+        Err(PubSubError::NotRunning(name.unwrap_or_default().to_owned()))
     }
 
     /// Sends a message to the subscribers of a topic on all nodes (`Phoenix.PubSub.broadcast/3`). Waits while 256 KiB are
     /// queued for one of the nodes.
     ///
-    /// If a node with discovery or peers has never had a connection, this waits for the first one,
-    /// until 15 s after joining began. The subscribers on this node get the message before that.
+    /// This waits until the node has [joined](crate::Node::joined). The subscribers on this node
+    /// get the message before that.
     ///
     /// If a supervised program is still connecting to a node of its parent, the message is kept
     /// until that succeeds or the node leaves. [`Node::flush`](crate::Node::flush) waits for it.
     ///
     /// # Errors
-    /// [`PubSubError::NotRunning`], [`PubSubError::Unanswered`],
+    /// [`PubSubError::NotRunning`], [`PubSubError::NotJoined`], [`PubSubError::Unanswered`],
     /// [`PubSubError::SocketMessage`], [`PubSubError::Unreachable`], [`PubSubError::NotForwarded`],
     /// or [`PubSubError::Send`] if the message cannot be encoded, or if a visitor that reconnects
     /// cannot reach its node.
@@ -332,8 +338,8 @@ impl PubSub {
     /// Sends a message to the subscribers of a topic on one node (`Phoenix.PubSub.direct_broadcast/4`).
     ///
     /// # Errors
-    /// Those of [`PubSub::broadcast`] except [`PubSubError::NotRunning`], and
-    /// [`PubSubError::Send`] if the node is not connected.
+    /// Those of [`PubSub::broadcast`] except [`PubSubError::NotRunning`] and
+    /// [`PubSubError::NotJoined`], and [`PubSubError::Send`] if the node is not connected.
     pub async fn direct_broadcast(
         &self,
         node: &NodeName,
@@ -416,12 +422,7 @@ impl PubSub {
         let lasting = self.runtime.lasting_line(TURN_LIMIT).await;
         let lasting = lasting.map_err(SendError::NotConnected)?;
         let is_subscribed = self.to_own(topic, message, except)?;
-        // Box the wait, so that it does not enlarge the future of every broadcast.
-        if !self.runtime.has_had_connection()
-            && !Box::pin(self.runtime.await_first_connection()).await
-        {
-            return is_subscribed.ok_or_else(|| self.not_running());
-        }
+        let not_joined = self.runtime.joined(Need::Cluster).await.err().map(Box::new);
         let forward = Forward {
             topic,
             message,
@@ -462,8 +463,13 @@ impl PubSub {
         };
         sent.into_iter().collect::<Result<(), _>>()?;
         if !self.existence.is_known() && !is_subscribed {
+            let has_cluster =
+                matches!(not_joined.as_deref(), None | Some(NotJoined::Unanswered(_)));
             // Box this rare future, so that it does not enlarge that of every broadcast.
-            Box::pin(self.check_running()).await?;
+            Box::pin(self.check_running(has_cluster)).await?;
+        }
+        if let Some(error) = not_joined.filter(|error| error.running_member().is_some()) {
+            return Err(PubSubError::NotJoined(*error));
         }
         let lost = lasting.filter(|(_, line)| !line.is_up());
         let unreachable = unreachable.or(lost.map(|(node, _)| node));

@@ -17,7 +17,9 @@
 //!
 //! The nodes that maintain the `global` registry are its *members*. This node is not one, because a
 //! frozen member blocks all registrations in the cluster. It sends its requests to the members
-//! instead.
+//! instead. A node that has just begun to join waits for the first one, as
+//! [`Node::joined`](crate::Node::joined) does. It waits for the others only to reach a process on
+//! a node that is not connected.
 
 mod keeper;
 mod lookup;
@@ -31,7 +33,7 @@ use serde::de::DeserializeOwned;
 use super::erpc::{self, Request, RpcError};
 use super::gen_server::{CallError, call_typed, cast};
 use crate::NodeName;
-use crate::runtime::{Caller, Destination, Process, Runtime, SendError, When};
+use crate::runtime::{Caller, Destination, Need, Process, Runtime, SendError, When};
 use crate::term::{Atom, AtomError, Pid, Reference, Term, Typed};
 
 /// The time limit for each question.
@@ -50,7 +52,8 @@ pub enum RegistryError {
     /// `global` refused the process, although the name is free. A process can have only one global name.
     #[error("{} was not registered: its process may have another global name, and can have only one", .0.to_elixir())]
     Refused(Term),
-    /// No connected node runs the `global` registry.
+    /// No connected node runs the `global` registry. [`Node::joined`](crate::Node::joined) says
+    /// why.
     #[error("no member of global is connected")]
     NoMember,
     /// The request to the registry failed.
@@ -254,7 +257,15 @@ impl<'a> Registry<'a> {
     }
 
     async fn server(&self, name: Term) -> Result<Pid, RegistryError> {
-        let found = self.find(&name).await?;
+        let (runtime, found) = (self.from.runtime, self.find(&name).await?);
+        if self.peer.is_none()
+            && let Some(Pid { node, .. }) = &found
+            && node != runtime.name().atom()
+            && runtime.line_to(node).is_none()
+        {
+            // Ignore a failure, because the message to the process then reports its node.
+            let _ = runtime.joined(Need::Cluster).await;
+        }
         found.ok_or_else(|| RegistryError::NotRegistered(self.whole(name)))
     }
 
@@ -270,8 +281,15 @@ impl<'a> Registry<'a> {
         if let Some(peer) = &self.peer {
             return Ok(self.at(peer, name).await?);
         }
+        self.await_member().await;
         let holder = self.holder(self.members(), name).await?;
         Ok(holder.map(|(_, pid)| pid))
+    }
+
+    /// Waits for the first member of a node that has just begun to join.
+    async fn await_member(&self) {
+        // Ignore a failure, because the caller then finds no member to ask, and reports that.
+        let _ = self.from.runtime.joined(Need::Member).await;
     }
 
     /// Returns the process that has this name on `peer`.

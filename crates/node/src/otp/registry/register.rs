@@ -45,6 +45,7 @@ impl Registry<'_> {
             };
         }
         let runtime = self.from.runtime;
+        self.await_member().await;
         let cluster = self.cluster().await.unwrap_or_default();
         join_all(cluster.iter().map(|node| runtime.seek(node))).await;
         let mut members = self.members().into_iter();
@@ -88,6 +89,7 @@ impl Registry<'_> {
             Some(peer) => Some(peer.clone()),
             // A member that has lost the name would do nothing, so find one that knows it.
             None => {
+                self.await_member().await;
                 let holder = self.holder(self.members(), &name).await;
                 // Stop the keeper unless the members have failed to answer. In that case the name
                 // stays registered, so the keeper is still needed.

@@ -105,7 +105,6 @@ impl Runtime {
         let mut peers = self.0.peers.write().unpoisoned();
         peers.insert(node.clone(), connection.clone());
         drop(peers);
-        self.0.first_connection.settle(true);
         for entry in self.entries() {
             entry.node_up(node, info.hidden);
         }
@@ -186,7 +185,6 @@ impl Runtime {
             return;
         }
         *self.changes() = true;
-        self.0.first_connection.settle(false);
         for connection in self.connections() {
             self.leave(&connection);
         }

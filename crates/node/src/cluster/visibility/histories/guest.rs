@@ -2,6 +2,7 @@
 //! driver and the strategies. [`asking`] stands in for the I/O of the visibility.
 
 mod asking;
+mod joining;
 mod libraries;
 
 use std::time::Duration;
@@ -43,6 +44,12 @@ enum Timer {
     Close(usize),
     /// The guest starts again under the name that rings ignore.
     Rename,
+    /// The joiner checks whether the peer, which the informant has listed, has booted.
+    Booted {
+        peer: usize,
+        informant: usize,
+        has_waited: bool,
+    },
 }
 
 pub(super) struct Guest<'a> {
@@ -59,6 +66,8 @@ pub(super) struct Guest<'a> {
     tasks: Vec<Task>,
     has_hidden_node: bool,
     is_announced: bool,
+    /// Whether the program waits in `Node::joined` for its first member.
+    awaits_member: bool,
     in_list: Vec<bool>,
 }
 
@@ -96,6 +105,7 @@ impl<'a> Guest<'a> {
             tasks: Vec::new(),
             has_hidden_node: false,
             is_announced: false,
+            awaits_member: history.seed % 2 == 1,
             in_list: vec![false; history.peers.len()],
             world,
         };
@@ -222,10 +232,11 @@ impl<'a> Guest<'a> {
             }
         }
         self.finish_permitted();
+        self.dial_cluster();
         while let Some(action) = self.membership.poll(self.uptime()) {
             self.note(format_args!("{action:?}"));
             match action {
-                Action::Dial(node) => self.permit(self.number(&node)),
+                Action::Dial(node) => self.permit(self.number(&node), Purpose::Dial),
                 Action::Look(node) => {
                     let peer = self.number(&node);
                     self.set(self.peer(peer).latency, Timer::LookedUp(peer));
@@ -305,6 +316,11 @@ impl<'a> Guest<'a> {
                 self.world.name = Name::RingSafe;
                 self.restart(self.own.is_long());
             }
+            Timer::Booted {
+                peer,
+                informant,
+                has_waited,
+            } => self.seek_once_booted(peer, informant, has_waited),
         }
     }
 

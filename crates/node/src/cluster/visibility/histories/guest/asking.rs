@@ -24,6 +24,8 @@ const ANSWER_MS: Millis = ANSWER.as_millis() as Millis;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Purpose {
     Dial,
+    /// A dial of the joiner, of whose failure the membership does not learn.
+    Seek,
     Accept,
     Discovered,
     Caller,
@@ -84,7 +86,9 @@ impl Guest<'_> {
             peer,
             purpose,
             name: match purpose {
-                Purpose::Dial | Purpose::Ring => self.state.ask_as(&self.peer(peer).name),
+                Purpose::Dial | Purpose::Seek | Purpose::Ring => {
+                    self.state.ask_as(&self.peer(peer).name)
+                }
                 _ => AskAs::HiddenNode,
             },
             step: Step::Connect,
@@ -119,19 +123,25 @@ impl Guest<'_> {
         }
     }
 
-    pub(super) fn permit(&mut self, peer: usize) {
+    pub(super) fn permit(&mut self, peer: usize, purpose: Purpose) {
         let name = &self.peer(peer).name;
         if let Err(error) = self.state.check_dial(&self.own, name) {
-            return self.fail(peer, kind_of(&error));
+            return self.fail_dial(peer, purpose, &error);
         }
         self.confirm_admission();
         self.state.connecting(self.instant(), name);
         if !self.state.permits(name)
             && let Some(error) = self.state.take_unreported(self.instant(), name)
         {
-            return self.fail(peer, kind_of(&error));
+            return self.fail_dial(peer, purpose, &error);
         }
-        self.begin(peer, Purpose::Dial);
+        self.begin(peer, purpose);
+    }
+
+    fn fail_dial(&mut self, peer: usize, purpose: Purpose, error: &DialError) {
+        if purpose == Purpose::Dial {
+            self.fail(peer, kind_of(error));
+        }
     }
 
     pub(super) fn accept(&mut self, peer: usize) {
@@ -246,9 +256,10 @@ impl Guest<'_> {
                 Ok(()) => self.hidden_connection_up(task),
                 Err(error) => self.finish(task, Err(error)),
             },
+            Step::Handshake if self.world.links[task.peer].is_some() => {}
             Step::Handshake => match self.reach(task.peer) {
                 Ok(()) => self.connect(task.peer, Direction::Outbound),
-                Err(error) => self.fail(task.peer, kind_of(&error)),
+                Err(error) => self.fail_dial(task.peer, task.purpose, &error),
             },
             Step::Ask if peer.closes_hidden || !is_running => {
                 task.closings += 1;
@@ -266,7 +277,7 @@ impl Guest<'_> {
                 }
             }
             Step::Skip => match self.state.skip_question(self.instant(), &peer.name) {
-                false if task.purpose == Purpose::Dial => {
+                false if matches!(task.purpose, Purpose::Dial | Purpose::Seek) => {
                     self.finish(task, Err(handshake_error(HandshakeError::NotAllowed)));
                 }
                 _ => self.finish(task, Ok(())),
@@ -349,27 +360,32 @@ impl Guest<'_> {
         }
         let (now, kind) = (self.instant(), result.as_ref().err().map(kind_of));
         match (task.purpose, result) {
-            (Purpose::Dial, Ok(())) if let Err(error) = self.state.check_dial(&self.own, name) => {
-                self.fail(at, kind_of(&error));
+            (Purpose::Dial | Purpose::Seek, Ok(()))
+                if let Err(error) = self.state.check_dial(&self.own, name) =>
+            {
+                self.fail_dial(at, task.purpose, &error);
             }
-            (Purpose::Dial, Ok(())) if self.state.is_booting(self.instant(), name) => {
+            (Purpose::Dial | Purpose::Seek, Ok(()))
+                if self.state.is_booting(self.instant(), name) =>
+            {
                 let pause = self.rng.random_range(300..600);
-                self.wait(self.task(at, Purpose::Dial), pause, Step::Boot);
+                self.wait(self.task(at, task.purpose), pause, Step::Boot);
             }
-            (Purpose::Dial, Ok(())) => {
+            (Purpose::Seek, Ok(())) if !self.may_seek(at) => {}
+            (Purpose::Dial | Purpose::Seek, Ok(())) => {
                 self.check_arrival(at, Direction::Outbound);
                 self.wait(
-                    self.task(at, Purpose::Dial),
+                    self.task(at, task.purpose),
                     self.peer(at).latency,
                     Step::Handshake,
                 );
             }
-            (Purpose::Dial, Err(error))
+            (Purpose::Dial | Purpose::Seek, Err(error))
                 if self.state.tries_own_name(task.name, kind_of(&error)) =>
             {
-                self.begin(at, Purpose::Dial);
+                self.begin(at, task.purpose);
             }
-            (Purpose::Dial, Err(error)) => self.fail(at, kind_of(&error)),
+            (Purpose::Dial | Purpose::Seek, Err(error)) => self.fail_dial(at, task.purpose, &error),
             (Purpose::Accept, Err(error)) if is_refusal(&error) && !self.state.is_decided() => {
                 self.state.call_back(name);
             }
