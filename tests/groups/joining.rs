@@ -38,11 +38,6 @@ async fn broadcast(node: &Node, number: i64) -> Result<(), PubSubError> {
     node.pubsub(PUBSUB)?.broadcast("t", &number).await
 }
 
-fn is_connected(node: &Node, peer: &str) -> bool {
-    let peers = node.runtime().peers();
-    peers.iter().any(|info| info.name == name(peer))
-}
-
 fn connect_to_a(beam: &mut BeamNode) {
     let connect = "Node.connect(:a@localhost) and :global.sync()";
     assert_eq!(beam.value(connect), ":ok");
@@ -68,7 +63,6 @@ fn the_first_broadcasts_reach_each_node_once() {
         let of_other = other.pubsub(PUBSUB).unwrap();
         let mut on_other = of_other.subscribe::<i64>("t").unwrap();
         ground.run(of_other.ready()).unwrap();
-        assert_eq!(other.members(), [name("a"), name("b")]);
 
         for (number, is_hidden) in [(1, false), (2, true)] {
             a.freeze();
@@ -82,7 +76,8 @@ fn the_first_broadcasts_reach_each_node_once() {
             a.thaw();
             let results = ground.run(join_all((0..400).map(|_| broadcast(&node, number))));
             assert_eq!(results, vec![Ok(()); 400]);
-            assert_eq!(node.handle().joined().now_or_never(), Some(Ok(())));
+            assert_eq!(ground.run(node.handle().joined()), Ok(()));
+            assert_eq!(node.members(), [name("a"), name("b")]);
             ground.run(node.stop());
             assert!((0..400).all(|_| next(ground, &mut on_other) == number));
         }
@@ -157,7 +152,7 @@ fn a_listed_member_is_dialled_only_after_its_boot() {
         let builder = with_peer(ground).membership(config);
         let node = ground.run(builder.start()).unwrap();
         ground.run(node.joined()).unwrap();
-        assert!(is_connected(&node, "b"));
+        assert_eq!(node.members(), [name("a"), name("b")]);
         let is_late = format!(":persistent_term.get(:arrival, 0) >= {}", uptime + 2_000);
         b.wait_until(&is_late, "true", LIMIT);
     });
@@ -236,8 +231,8 @@ fn a_hidden_node_without_peers_connects_only_where_it_is_told() {
         let _beams = cluster(ground);
         let node = ground.node(OWN, true);
         ground.connect(&node, "a");
-        assert_eq!(node.joined().now_or_never(), Some(Ok(())));
-        assert!(!is_connected(&node, "b"));
+        assert_eq!(ground.run(node.joined()), Ok(()));
+        assert_eq!(node.members(), [name("a")]);
     });
 }
 
@@ -268,7 +263,7 @@ fn a_guest_does_not_count_while_a_member_is_missing() {
         let _beams = cluster(ground);
         ground.run(node.member_events().next_up());
         assert_eq!(ground.run(node.joined()), Ok(()));
-        assert!(is_connected(&node, "b"));
+        assert_eq!(node.members(), [name("a"), name("b")]);
         assert_eq!(
             ground.run(groups.broadcast(Term::atom("workers"), &1)),
             Ok(2)
@@ -334,7 +329,7 @@ fn a_node_has_not_joined_while_its_only_member_does_not_tell_its_list() {
         assert_eq!(node.joined().now_or_never(), Some(Err(unanswered)));
         a.thaw();
         ground.until(|| ground.run(node.joined()), Ok(()));
-        assert!(is_connected(&node, "b"));
+        assert_eq!(node.members(), [name("a"), name("b")]);
     });
 }
 
@@ -355,6 +350,7 @@ fn a_hidden_node_follows_the_list_and_stays_out_of_rings() {
         let mut rings = vec![start("c", "[]"), start("d", "[], state: :unknown")];
         let node = ground.run(with_peer(ground).hidden(true).start()).unwrap();
         ground.run(node.joined()).unwrap();
+        // The check of `b` is repeated if one of its processes was too slow to answer.
         ground.until(|| node.members(), vec![name("a"), name("b")]);
 
         rings.push(start("e", "[]"));

@@ -20,7 +20,7 @@ use super::{Event, Outage, Overview, RefusalKind, Request};
 use crate::NodeName;
 use crate::discovery::{StrategyView, Traffic};
 use crate::lock::Lock;
-use crate::runtime::PeerAddress;
+use crate::runtime::{PeerAddress, Runtime};
 
 /// Events that a slow user may fall behind.
 const KEPT: usize = 1024;
@@ -169,6 +169,20 @@ impl Shared {
         let members = self.lock();
         let visible = members.up.keys().filter(|(_, hidden)| !hidden);
         visible.map(|(node, _)| node.clone()).collect()
+    }
+
+    /// Waits until the driver has reported the members and the visible nodes that `runtime` is
+    /// connected to now. Until then, the lists of this type lack them.
+    pub(crate) async fn await_reports(&self, runtime: &Runtime) {
+        let (mut reports, mut peers) = (self.count.subscribe(), runtime.peers());
+        peers.retain(|peer| peer.name.is_of_member() || !peer.hidden);
+        for peer in peers {
+            let is_reported = |hidden| self.lock().up.contains_key(&(peer.name.clone(), hidden));
+            while !is_reported(false) && !is_reported(true) && runtime.is_connected(&peer.name) {
+                // Ignore the error. It occurs only if the sender is dropped, which `self` owns.
+                let _ = reports.changed().await;
+            }
+        }
     }
 
     /// Returns the number of connected visible nodes as it changes. For a hidden node, all connected nodes count.

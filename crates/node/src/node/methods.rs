@@ -101,7 +101,12 @@ methods_of! { Node, NodeHandle => {
     /// a member has connected. The call does not wait before [`join`](super::Unjoined::join), or if
     /// the node has neither peers nor discovery.
     pub async fn joined(&self) -> Result<(), NotJoined> {
-        self.inner().runtime.joined(Need::Cluster).await
+        let NodeHandle {
+            runtime, shared, ..
+        } = self.inner();
+        runtime.joined(Need::Cluster).await?;
+        shared.await_reports(runtime).await;
+        Ok(())
     }
 
     /// Connects to `peer`. By default, its port is looked up in the EPMD of its host.

@@ -67,7 +67,9 @@ impl Existence {
         let mut connections = runtime.connections();
         connections.retain(|connection| connection.has(Flags::SPAWN));
         let is_not_beam = |peer: &Arc<Connection>| peer.attached.get::<Latest>(group).is_not_beam();
-        if connections.iter().all(is_not_beam) {
+        // Ask guests again only if this node has not joined, because a broadcast then fails unless
+        // one of them subscribes.
+        if runtime.has_joined() && connections.iter().all(is_not_beam) {
             return false;
         }
         let questions = connections.iter();
