@@ -158,6 +158,29 @@ fn a_listed_member_is_dialled_only_after_its_boot() {
     });
 }
 
+/// The list of `lone`, which answers first, once counted as the whole cluster.
+#[test]
+fn a_peer_that_is_alone_does_not_stand_for_the_cluster() {
+    on_ground(|ground| {
+        let _tokio = ground.tokio.enter();
+        let [a, _b] = cluster(ground);
+        let _lone = ground.node("lone@localhost", false);
+        a.freeze();
+        let node = ground
+            .run(with_peer(ground).peer(name("lone")).start())
+            .unwrap();
+        assert_eq!(
+            ground.run(node.member_events().next_up()),
+            Some(name("lone"))
+        );
+        let early = tokio::time::timeout(Duration::from_millis(100), node.joined());
+        assert!(ground.run(early).is_err());
+        a.thaw();
+        ground.run(node.joined()).unwrap();
+        assert_eq!(node.members(), ["a", "b", "lone"].map(name));
+    });
+}
+
 #[test]
 fn a_guest_counts_if_no_member_is_known() {
     on_ground(|ground| {
@@ -206,6 +229,9 @@ fn a_node_that_expects_no_connection_does_not_wait() {
         let (pubsub, handle) = (node.pubsub(PUBSUB).unwrap(), node.handle());
         let mut waiting = Box::pin(pubsub.broadcast("t", &3));
         assert_eq!((&mut waiting).now_or_never(), None);
+        let _own = pubsub.subscribe::<i64>("t").unwrap();
+        let mut subscribed = Box::pin(pubsub.broadcast("t", &4));
+        assert_eq!((&mut subscribed).now_or_never(), None);
         let (groups, member) = (
             node.groups("fixture_scope").unwrap(),
             node.spawn(async |mut process| {
@@ -218,6 +244,8 @@ fn a_node_that_expects_no_connection_does_not_wait() {
         ground.run(member.ended());
         ground.run(node.stop());
         assert_eq!(waiting.now_or_never(), Some(not_running()));
+        let stopped = PubSubError::NotJoined(NotJoined::Stopped);
+        assert_eq!(subscribed.now_or_never(), Some(Err(stopped)));
         assert_eq!(
             handle.joined().now_or_never(),
             Some(Err(NotJoined::Stopped))
@@ -291,7 +319,9 @@ fn with_a_wrong_cookie_a_broadcast_fails_also_beside_a_subscriber() {
         assert_eq!(sent, Some(Err(PubSubError::NotJoined(error))));
         assert_eq!(next(ground, &mut own), 2);
         let groups = node.groups("fixture_scope").unwrap();
-        let missed = SendError::NotConnected(name("a").atom().clone());
+        let member = node.spawn(async |mut process| drop(process.receive().await));
+        groups.join(1, member.pid()).unwrap();
+        let missed = SendError::NotJoined(node.name().atom().clone());
         assert_eq!(ground.run(groups.broadcast(1, &1)), Err(missed));
     });
 }
@@ -354,12 +384,16 @@ fn a_hidden_node_follows_the_list_and_stays_out_of_rings() {
         ground.until(|| node.members(), vec![name("a"), name("b")]);
 
         rings.push(start("e", "[]"));
-        // These start one after the other, so the ring on `e` has been listed for two whole rounds.
-        let mut later = Vec::new();
-        for new in ["f", "g"] {
-            later.push(start(new, "[~r/^zz_/]"));
-            ground.until(|| node.members().contains(&name(new)), true);
-        }
+        let _later = start("f", "[~r/^zz_/]");
+        ground.until(|| node.members().contains(&name("f")), true);
+
+        let mut late = ground.beams(&["h"]).remove(0);
+        late.value("Fixture.Libraries.record()");
+        connect_to_a(&mut late);
+        ground.until(|| node.members().contains(&name("h")), true);
+        late.value("Fixture.Libraries.libring([])");
+        let has_left = "[nodeup: :hidden, nodedown: :hidden]";
+        late.wait_until("Fixture.Libraries.arrivals()", has_left, LIMIT);
         for ring in &mut rings {
             assert_eq!(ring.value("Fixture.Libraries.arrivals()"), "[]");
         }

@@ -5,27 +5,28 @@
 //! dials most of them at once. It dials through the [`Demand`](super::Demand), so the guard times
 //! and the visibility apply as to any other dial.
 //!
+//! An *informant* is a connected peer whose list counts as the cluster.
+//!
 //! | stage | a caller | the next stage |
 //! |---|---|---|
-//! | `Idle` | waits for an [informant](Joining::informants), until [`PATIENCE`] ends | `Asking` |
-//! | `Asking` | waits for the list, until [`ANSWER`] after the first question | `Dialling` |
-//! | `Dialling` | waits for the dials | `Joined`, or `Idle` if no informant is left |
+//! | `Idle` | waits for an informant, until [`PATIENCE`] ends | `Dialling` |
+//! | `Dialling` | waits for the lists and the dials | `Joined`, `Unanswered` or `Idle` |
+//! | `Unanswered` | fails at once | `Dialling`, when an informant answers |
 //!
 //! One task does the asking and the dialling, so a caller that is cancelled loses no progress.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use futures_util::future::{BoxFuture, join_all, select_ok};
-use rand::seq::SliceRandom as _;
+use futures_util::future::{BoxFuture, join_all};
+use rand::seq::IndexedRandom as _;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
-use super::{MembershipConfig, Shared, Signs, mesh};
+use super::{MembershipConfig, Signs, mesh};
 use crate::dist::Flags;
-use crate::gossip::VerdictKind;
 use crate::lock::Lock;
 use crate::otp::erpc::{self, RpcError};
 use crate::runtime::{Joiner, Need, NotJoined, PeerInfo, Runtime};
@@ -41,17 +42,15 @@ const ANSWER: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(100);
 /// How long a BEAM may take to open its port, after which the grace period begins.
 const STARTUP: Duration = Duration::from_secs(1);
-/// How many informants are asked at once, so that a frozen one delays nothing.
-const MOST_ASKED: usize = 3;
 /// For how long the check of a listed node's hash rings stays valid.
 const RING_CHECK: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone, PartialEq)]
 enum Stage {
     Idle,
-    /// Callers wait until the instant for this informant, or for another one.
-    Asking(NodeName, Instant),
     Dialling,
+    /// No informant has answered in time. This is one of them.
+    Unanswered(NodeName),
     Joined,
     Stopped,
 }
@@ -61,12 +60,31 @@ enum Stage {
 pub(super) enum Members {
     /// The driver has not started discovery yet.
     Unknown,
-    /// No member is known, except those with a hidden connection.
-    NoneMissing,
-    /// No member has a visible connection, and the error names one that has no connection at all.
-    Missing(NotJoined),
     /// A member has a visible connection.
     Connected,
+    /// No member has a visible connection, and at least one is missing for this reason.
+    Missing(NotJoined),
+    /// No member has a visible connection, and none is missing: none is known, or this node is
+    /// hidden and connected to all of them.
+    NoneMissing,
+}
+
+/// What a hidden node has found out about the hash rings of a listed node.
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Rings {
+    /// A ring would give keys to this node.
+    Accepting,
+    /// The node has not told, or is a release whose boot may start a ring.
+    Unknown,
+    /// No ring accepts this node so far, but the node has run for less than two minutes.
+    HarmlessSoFar,
+    Harmless,
+}
+
+impl Rings {
+    fn allow_dial(self) -> bool {
+        matches!(self, Rings::HarmlessSoFar | Rings::Harmless)
+    }
 }
 
 #[derive(Debug)]
@@ -77,11 +95,12 @@ struct State {
     members: Members,
     /// When `members` last changed.
     since: Instant,
+    /// Whether the driver is dialling a configured peer.
+    dials_peer: bool,
 }
 
 /// The joiner of a node.
 pub(crate) struct Joining {
-    shared: Arc<Shared>,
     /// Whether the node has discovery or peers, and so connects by itself.
     finds_peers: bool,
     /// Whether the node was started as a hidden one. The driver then asks no peer for its list.
@@ -91,9 +110,8 @@ pub(crate) struct Joining {
     /// Whether the stage is `Joined`. Each broadcast reads that, so it must need no lock.
     has_joined: AtomicBool,
     state: watch::Sender<State>,
-    /// When each unconnected node of the list was checked, and whether it has a ring that would
-    /// take this node.
-    rings: Mutex<HashMap<NodeName, (Instant, bool)>>,
+    /// The last answer of each listed node that is not connected, or may still start a ring.
+    rings: Mutex<HashMap<NodeName, (Instant, Rings)>>,
 }
 
 /// Returns how long a listed member must have run before it is dialled. Swarm gives work to the
@@ -104,13 +122,11 @@ pub(super) fn boot_time(config: &MembershipConfig) -> Duration {
 
 impl Joining {
     pub(crate) fn new(
-        shared: &Arc<Shared>,
         config: &MembershipConfig,
         finds_peers: bool,
         is_hidden: bool,
     ) -> Arc<Joining> {
         Arc::new(Joining {
-            shared: shared.clone(),
             finds_peers,
             is_hidden,
             boot: boot_time(config),
@@ -120,6 +136,7 @@ impl Joining {
                 begun: None,
                 members: Members::Unknown,
                 since: Instant::now(),
+                dials_peer: false,
             }),
             rings: Mutex::default(),
         })
@@ -154,21 +171,24 @@ impl Joining {
 
     /// Notes what the driver knows. The driver calls this after each input, which wakes the tasks
     /// that wait for a connection.
-    pub(super) fn note(&self, members: Members) {
+    pub(super) fn note(&self, members: Members, dials_peer: bool) {
         self.update(|state| {
+            state.dials_peer = dials_peer;
             if state.members != members {
                 (state.members, state.since) = (members, Instant::now());
             }
             // Count a node that has long been visible as joined, because the driver has dialled
             // each listed node by then. An unreachable one would only stall the first broadcast.
-            if state.members == Members::Connected && state.since.elapsed() > PATIENCE {
+            let is_settled =
+                state.members == Members::Connected && state.since.elapsed() > PATIENCE;
+            if is_settled && state.stage == Stage::Idle {
                 state.stage = Stage::Joined;
             }
         });
     }
 
-    /// Returns the connected peers whose list counts as the cluster: the members, or the other
-    /// peers if no member is known. A guest may be as far from the cluster as this node is.
+    /// Returns the connected members. Returns the other peers only if no member is known, because a
+    /// guest may be as far from the cluster as this node is.
     fn informants(&self, runtime: &Runtime) -> Vec<PeerInfo> {
         let has_list = |peer: &PeerInfo| {
             peer.flags.contains(Flags::SPAWN) && (!peer.hidden || runtime.is_hidden())
@@ -199,16 +219,13 @@ impl Joining {
             let deadline = match stage {
                 Stage::Joined => return Ok(()),
                 Stage::Stopped => return Err(NotJoined::Stopped),
-                Stage::Asking(..) | Stage::Dialling if need == Need::Member => return Ok(()),
-                Stage::Asking(informant, deadline) if deadline <= Instant::now() => {
-                    return Err(NotJoined::Unanswered(informant));
-                }
-                Stage::Asking(_, deadline) => Some(deadline),
+                Stage::Dialling | Stage::Unanswered(_) if need == Need::Member => return Ok(()),
+                Stage::Unanswered(informant) => return Err(NotJoined::Unanswered(informant)),
                 Stage::Dialling => None,
                 Stage::Idle => match self.informants(runtime).pop() {
                     Some(_) if need == Need::Member => return Ok(()),
-                    Some(informant) => {
-                        self.start_dialling(runtime, informant.name);
+                    Some(_) => {
+                        self.start_dialling(runtime);
                         continue;
                     }
                     None => match begun.map(|begun| begun + PATIENCE) {
@@ -230,19 +247,12 @@ impl Joining {
             _ if state.begun.is_none() => NotJoined::NotBegun,
             Members::Missing(error) => error.clone(),
             _ if !self.finds_peers => NotJoined::NoPeers,
-            _ => {
-                let heard = self.shared.traffic().datagrams();
-                let read = heard.of(VerdictKind::Heartbeat) + heard.of(VerdictKind::OwnEcho);
-                match heard.total() > read {
-                    true => NotJoined::HeartbeatsRejected,
-                    false => NotJoined::NotFound,
-                }
-            }
+            _ => NotJoined::NotFound,
         }
     }
 
     /// Spawns the task that dials the listed nodes, unless another caller has just done so.
-    fn start_dialling(self: &Arc<Self>, runtime: &Runtime, informant: NodeName) {
+    fn start_dialling(self: &Arc<Self>, runtime: &Runtime) {
         // A hidden node without peers or discovery connects only where the program tells it to.
         if self.is_hidden && !self.finds_peers {
             return self.enter(Stage::Joined);
@@ -251,7 +261,7 @@ impl Joining {
         self.update(|state| {
             is_first = state.stage == Stage::Idle;
             if is_first {
-                state.stage = Stage::Asking(informant, after(ANSWER));
+                state.stage = Stage::Dialling;
             }
         });
         if is_first {
@@ -266,68 +276,74 @@ impl Joining {
         }
     }
 
-    /// Dials the nodes that an informant lists, and returns the next stage.
+    /// Dials the nodes that the informants list, and returns the next stage. It also asks each
+    /// informant that connects meanwhile, because the first one may be alone after a restart.
     async fn dial_cluster(&self, runtime: &Runtime) -> Stage {
-        let (informant, nodes) = loop {
-            match self.ask_for_nodes(runtime).await {
-                Some(Ok(answer)) => break answer,
-                Some(Err(_)) if !self.has_joined() => sleep(PAUSE).await,
-                _ => return Stage::Idle,
-            }
-        };
-        self.enter(Stage::Dialling);
-        let dials = nodes.iter().map(async |node| {
-            let mut changes = self.state.subscribe();
-            let dial = async {
-                if self.has_booted(runtime, &informant, node).await
-                    && !self.has_ring(runtime, &informant, node).await
-                {
-                    runtime.seek(node).await;
+        let (mut asked, mut dialled) = (HashSet::new(), HashSet::new());
+        let (mut changes, end) = (self.state.subscribe(), after(runtime.settings().setup_time));
+        loop {
+            let dials_peer = changes.borrow_and_update().dials_peer;
+            let mut informants = self.informants(runtime);
+            informants.retain(|peer| !asked.contains(&peer.name));
+            let Some(first) = informants.first() else {
+                // Wait for the configured peers, too, because no informant may list them.
+                match dials_peer && timeout_at(end, changes.changed()).await.is_ok() {
+                    true => continue,
+                    false => break,
                 }
             };
-            // Stop waiting if the node connects by itself, as libcluster does at a heartbeat.
-            tokio::select! {
-                () = dial => {}
-                _ = changes.wait_for(|_| runtime.is_connected(node)) => {}
+            let lists = join_all(
+                informants
+                    .iter()
+                    .map(|peer| unconnected_nodes(runtime, peer)),
+            );
+            let lists = lists.await;
+            if asked.is_empty() && lists.iter().all(Option::is_none) {
+                if runtime.is_connected(&first.name) {
+                    self.enter(Stage::Unanswered(first.name.clone()));
+                }
+                sleep(PAUSE).await;
+                continue;
             }
-        });
-        join_all(dials).await;
-        // Begin again if the informant has left, or is a guest that has listed a member which is
-        // still not connected.
-        match self.informants(runtime).is_empty() {
-            true => Stage::Idle,
-            false => Stage::Joined,
+            self.enter(Stage::Dialling);
+            let mut dials = Vec::new();
+            for (peer, nodes) in informants.iter().zip(lists) {
+                asked.insert(peer.name.clone());
+                let nodes = nodes.into_iter().flatten();
+                let new = nodes.filter(|node| dialled.insert(node.clone()));
+                dials.extend(new.map(|node| self.dial(runtime, &peer.name, node)));
+            }
+            join_all(dials).await;
         }
+        // Begin again if the informants have left, or are guests that have listed a member which is
+        // still not connected.
+        if asked.is_empty() || self.informants(runtime).is_empty() {
+            return Stage::Idle;
+        }
+        for node in dialled.iter().filter(|node| !runtime.is_connected(node)) {
+            log!(
+                warn,
+                "joined the cluster without {node}, which gets no broadcasts for now"
+            );
+        }
+        Stage::Joined
     }
 
-    /// Asks a few informants for their nodes. Returns the first that answers, with those of its
-    /// nodes that are not connected. Returns `None` if there is no informant.
-    async fn ask_for_nodes(
-        &self,
-        runtime: &Runtime,
-    ) -> Option<Result<(NodeName, Vec<NodeName>), RpcError>> {
-        let mut informants = self.informants(runtime);
-        informants.shuffle(&mut rand::rng());
-        let has_list = |peer: &PeerInfo| peer.flags.contains(Flags::SPAWN);
-        if !informants.iter().any(has_list) {
-            return informants.pop().map(|peer| Ok((peer.name, Vec::new())));
+    /// Dials `node`, which `informant` lists, as soon as that is safe. Returns early if the node
+    /// connects by itself, as libcluster does at a heartbeat.
+    async fn dial(&self, runtime: &Runtime, informant: &NodeName, node: NodeName) {
+        let mut changes = self.state.subscribe();
+        let dial = async {
+            if self.has_booted(runtime, informant, &node).await
+                && self.rings(runtime, informant, &node).await.allow_dial()
+            {
+                runtime.seek(&node).await;
+            }
+        };
+        tokio::select! {
+            () = dial => {}
+            _ = changes.wait_for(|_| runtime.is_connected(&node)) => {}
         }
-        let asked = informants.into_iter().filter(has_list).take(MOST_ASKED);
-        let questions = asked.map(|peer| {
-            Box::pin(async move {
-                let mut nodes = match mesh::ask(runtime, &peer.name).await {
-                    Ok(nodes) => nodes,
-                    Err(error @ (RpcError::Timeout(_) | RpcError::NoConnection(_))) => {
-                        return Err(error);
-                    }
-                    // The peer does not run the function, so another question would not help.
-                    Err(_) => Vec::new(),
-                };
-                nodes.retain(|node| node != runtime.name() && !runtime.is_connected(node));
-                Ok((peer.name, nodes))
-            })
-        });
-        Some(select_ok(questions).await.map(|(answer, _)| answer))
     }
 
     /// Waits until `node`, which `informant` lists, has run for long enough to be dialled. Returns
@@ -348,35 +364,35 @@ impl Joining {
             && (uptime(STARTUP).await).is_none_or(|uptime| uptime >= self.boot)
     }
 
-    /// Returns whether this node is hidden, and must skip `node` because a hash ring there would
-    /// or might give keys to it. For a visible node, the visibility checks that before each dial.
-    async fn has_ring(&self, runtime: &Runtime, informant: &NodeName, node: &NodeName) -> bool {
+    /// Checks the hash rings of `node` through `informant`, if this node is hidden. For a visible
+    /// node, the visibility does that before each dial.
+    async fn rings(&self, runtime: &Runtime, informant: &NodeName, node: &NodeName) -> Rings {
         if !runtime.is_hidden() || is_of_guest(node.name()) {
-            return false;
+            return Rings::Harmless;
         }
         let known = self.rings.lock().unpoisoned().get(node).copied();
-        if let Some((checked, has_ring)) = known
+        if let Some((checked, rings @ (Rings::Accepting | Rings::Harmless))) = known
             && checked.elapsed() < RING_CHECK
         {
-            return has_ring;
+            return rings;
         }
         let own = runtime.name();
-        let signs = match Signs::of(runtime, node, Some(informant), own, ANSWER).await {
-            Ok(signs) => signs,
-            Err(RpcError::Timeout(_) | RpcError::NoConnection(_)) => return true,
-            // Dial a node that can never be checked, because it or the informant is not a BEAM.
-            Err(_) => return false,
+        let rings = match Signs::of(runtime, node, Some(informant), own, ANSWER).await {
+            Ok(signs) if let Some(ring) = signs.ring_for(own) => {
+                if known.is_none_or(|(_, rings)| rings != Rings::Accepting) {
+                    log!(warn, "staying away from {node}: {}", ring.explain(own));
+                }
+                Rings::Accepting
+            }
+            Ok(signs) if signs.may_have_ring_for(own) => return Rings::Unknown,
+            Ok(signs) if !signs.is_booted => Rings::HarmlessSoFar,
+            Err(RpcError::Timeout(_) | RpcError::NoConnection(_)) => return Rings::Unknown,
+            // Any other error means that the node or the informant is not a BEAM.
+            Ok(_) | Err(_) => Rings::Harmless,
         };
-        let ring = signs.ring_for(own);
-        if let Some(ring) = ring.filter(|_| known.is_none_or(|(_, had_ring)| !had_ring)) {
-            log!(warn, "staying away from {node}: {}", ring.explain(own));
-        }
-        // Ask a young node again each time, because its ring may be about to start.
-        if ring.is_some() || signs.is_complete && signs.is_booted {
-            let checked = (Instant::now(), ring.is_some());
-            self.rings.lock().unpoisoned().insert(node.clone(), checked);
-        }
-        signs.may_have_ring_for(own)
+        let checked = (Instant::now(), rings);
+        self.rings.lock().unpoisoned().insert(node.clone(), checked);
+        rings
     }
 
     /// Returns whether the driver must call [`Joining::nodes_to_follow`] regularly.
@@ -384,21 +400,46 @@ impl Joining {
         self.is_hidden && self.finds_peers && self.has_joined()
     }
 
-    /// Returns an informant, and the nodes of its list that this hidden node should connect to.
+    /// Returns an informant, and the nodes of its list that this hidden node should connect to. It
+    /// also leaves a node that has started a ring since it was dialled.
     pub(super) async fn nodes_to_follow(
         &self,
         runtime: &Runtime,
     ) -> Option<(NodeName, Vec<NodeName>)> {
-        let (informant, mut nodes) = self.ask_for_nodes(runtime).await?.ok()?;
-        // Forget the nodes that have connected or left, because they may return with a new ring.
-        (self.rings.lock().unpoisoned()).retain(|node, _| nodes.contains(node));
-        let checks = nodes
-            .iter()
-            .map(|node| self.has_ring(runtime, &informant, node));
-        let mut have_rings = join_all(checks).await.into_iter();
-        nodes.retain(|_| have_rings.next() == Some(false));
-        Some((informant, nodes))
+        let informant = self.informants(runtime).choose(&mut rand::rng())?.clone();
+        let mut nodes = unconnected_nodes(runtime, &informant).await?;
+        // Forget the answer of a node that has left the list, because it may return with a ring.
+        self.rings.lock().unpoisoned().retain(|node, (_, rings)| {
+            let is_watched = *rings == Rings::HarmlessSoFar && runtime.is_connected(node);
+            nodes.extend(is_watched.then(|| node.clone()));
+            nodes.contains(node)
+        });
+        let checks = nodes.into_iter().map(async |node| {
+            let was_connected = runtime.is_connected(&node);
+            let rings = self.rings(runtime, &informant.name, &node).await;
+            if rings == Rings::Accepting && was_connected {
+                runtime.disconnect(&node);
+            }
+            rings.allow_dial().then_some(node)
+        });
+        let nodes = join_all(checks).await.into_iter().flatten().collect();
+        Some((informant.name, nodes))
     }
+}
+
+/// Returns the nodes that `informant` lists and that are not connected, or `None` if it does not
+/// answer.
+async fn unconnected_nodes(runtime: &Runtime, informant: &PeerInfo) -> Option<Vec<NodeName>> {
+    if !informant.flags.contains(Flags::SPAWN) {
+        return Some(Vec::new());
+    }
+    let mut nodes = match mesh::ask(runtime, &informant.name).await {
+        Err(RpcError::Timeout(_) | RpcError::NoConnection(_)) => return None,
+        // Count any other error as an empty list, because another question would not help.
+        answer => answer.unwrap_or_default(),
+    };
+    nodes.retain(|node| node != runtime.name() && !runtime.is_connected(node));
+    Some(nodes)
 }
 
 impl Joiner for Joining {

@@ -440,6 +440,11 @@ impl Membership {
         members.filter_map(move |(node, record)| visible(record).then_some(node))
     }
 
+    /// Returns whether `node` is a configured peer.
+    pub(super) fn is_named(&self, node: &NodeName) -> bool {
+        self.records.get(node).is_some_and(|record| record.named)
+    }
+
     /// Returns the known members that are not connected, each with the failure of the last attempt,
     /// and whether it seems to run.
     pub(super) fn missing_members(

@@ -204,6 +204,7 @@ fn of_eval(error: &EvalError) -> Class {
 fn of_send(error: &SendError) -> Class {
     match error {
         SendError::NotConnected(_) => UNAVAILABLE,
+        SendError::NotJoined(_) => UNKNOWN,
         SendError::Encode(_) => INVALID,
     }
 }

@@ -81,14 +81,15 @@ pub enum NotJoined {
 }
 
 impl NotJoined {
-    /// Returns a member that is known to run. A broadcast has then missed a part of the cluster.
-    pub(crate) fn running_member(&self) -> Option<&NodeName> {
-        match self {
-            NotJoined::Refused { member, .. }
-            | NotJoined::Pending { member, .. }
-            | NotJoined::Unanswered(member) => Some(member),
-            _ => None,
-        }
+    /// Returns whether a broadcast must fail although it has reached a subscriber: a member is
+    /// known to run, or the node has stopped before it could send the message.
+    pub(crate) fn fails_broadcast(&self) -> bool {
+        use NotJoined::{Pending, Refused, Stopped, Unanswered};
+
+        matches!(
+            self,
+            Refused { .. } | Pending { .. } | Unanswered(_) | Stopped
+        )
     }
 }
 

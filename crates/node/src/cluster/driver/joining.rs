@@ -3,6 +3,7 @@
 
 use super::{Driver, Outcome};
 use crate::cluster::joining::Members;
+use crate::gossip::VerdictKind;
 use crate::runtime::{Joiner as _, NotJoined};
 use crate::{NodeName, task};
 
@@ -11,13 +12,24 @@ impl Driver {
         if self.joining.has_joined() {
             return;
         }
-        self.joining.note(if self.joined.is_some() {
+        let members = if self.joined.is_some() {
             Members::Unknown
         } else if self.membership.members().any(NodeName::is_of_member) {
             Members::Connected
         } else {
-            (self.missing_member()).map_or(Members::NoneMissing, Members::Missing)
-        });
+            let missing = self.missing_member().or_else(|| self.unread_member());
+            missing.map_or(Members::NoneMissing, Members::Missing)
+        };
+        let dials_peer = self.dials.keys().any(|node| self.membership.is_named(node));
+        self.joining.note(members, dials_peer);
+    }
+
+    /// Counts heartbeats that cannot be read as those of a member. Two instances with the same
+    /// wrong secret would otherwise take each other for the cluster.
+    fn unread_member(&self) -> Option<NotJoined> {
+        let heard = self.shared.traffic().datagrams();
+        let read = heard.of(VerdictKind::Heartbeat) + heard.of(VerdictKind::OwnEcho);
+        (heard.total() > read).then_some(NotJoined::HeartbeatsRejected)
     }
 
     /// Returns why a known member is not connected. It prefers a member that runs.

@@ -276,7 +276,7 @@ impl NodeBuilder {
         let dials = self.cluster.dials;
         let finds_peers =
             self.gossip.is_some() || !self.strategies.is_empty() || !self.peers.is_empty();
-        let joining = Joining::new(&shared, &self.cluster, finds_peers, self.hidden);
+        let joining = Joining::new(&self.cluster, finds_peers, self.hidden);
         // A supervised program follows the list of its parent instead.
         if self.parent.is_none() {
             runtime.join_by(joining.clone());

@@ -41,8 +41,8 @@ pub(super) async fn execute_plainly(
         ]
     });
     let open = open.await.map_err(|error| match error {
-        SendError::NotConnected(_) => RpcError::NoConnection(peer.clone()),
         SendError::Encode(error) => RpcError::Arguments(error),
+        _ => RpcError::NoConnection(peer.clone()),
     })?;
     let reason = match open.end().await {
         CallEnd::Down(reason) | CallEnd::Answer(reason) => reason

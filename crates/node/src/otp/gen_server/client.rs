@@ -50,7 +50,7 @@ pub enum CallError {
 impl From<SendError> for CallError {
     fn from(error: SendError) -> CallError {
         match error {
-            SendError::NotConnected(node) => CallError::NodeDown(node),
+            SendError::NotConnected(node) | SendError::NotJoined(node) => CallError::NodeDown(node),
             SendError::Encode(error) => CallError::Request(error),
         }
     }

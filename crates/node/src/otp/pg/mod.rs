@@ -44,7 +44,9 @@ use futures_util::future::join_all;
 use serde::Serialize;
 use tokio::time::Instant;
 
-use crate::runtime::{Caller as _, Held, Line, NameError, Runtime, SendError, Shareable, When};
+use crate::runtime::{
+    Caller as _, Held, Line, NameError, Need, Runtime, SendError, Shareable, When,
+};
 use crate::term::{Atom, Pid, Term, Typed};
 use process::Core;
 pub(crate) use ready::all_ready;
@@ -82,7 +84,7 @@ struct Handle {
     /// The connection over which this scope last exchanged its members with the peer. Only a
     /// visitor that reconnects sets it.
     exchanged: Mutex<Option<Line>>,
-    /// Until when broadcasts begin with an exchange of members, while none has ended.
+    /// When the exchange of members for the first broadcast times out.
     first_exchange_ends: OnceLock<Instant>,
     /// Whether an exchange has ended, even by a timeout, since the node joined its cluster.
     has_exchanged: AtomicBool,
@@ -172,15 +174,16 @@ impl Groups {
 
     /// Sends a message to all members of a group, and returns the number of messages sent.
     ///
-    /// The first broadcast of a scope waits as [`ready`](Groups::ready) does. The members on this
-    /// node get the message before that.
+    /// The first broadcast of a scope waits until the node has [joined](crate::Node::joined), and
+    /// up to 5 s for the members of each other node. The members on this node get the message
+    /// before that. Keep a handle, because a scope that starts again has to wait again.
     ///
     /// This method waits while 256 KiB or more are queued for a member's node. A member that exits
     /// or disconnects in the meantime does not get the message.
     ///
     /// # Errors
-    /// Fails if the message cannot be encoded. Fails with [`SendError::NotConnected`] if nobody got
-    /// the message, and a running member of the cluster could not be asked. On a visitor that
+    /// Fails if the message cannot be encoded. Fails with [`SendError::NotJoined`] if this node
+    /// has not joined although a node of the cluster runs. On a visitor that
     /// [reconnects](crate::node::Connect::reconnect), fails with [`SendError::NotConnected`] and
     /// sends nothing, not even to local members, while the members of its node cannot be known.
     pub async fn broadcast(
@@ -204,12 +207,17 @@ impl Groups {
     ) -> Result<usize, SendError> {
         let local = self.local_members(group.clone());
         let local = self.send_to(local, message).await?;
-        let exchanged = self.exchange_once().await;
-        let mut remote = self.members(group);
-        remote.retain(|pid| pid.node != *self.0.core.runtime.name().atom());
-        match (local + self.send_to(remote, message).await?, exchanged) {
-            (0, Err(node)) => Err(SendError::NotConnected(node)),
-            (count, _) => Ok(count),
+        let runtime = &self.0.core.runtime;
+        let joined = runtime.joined(Need::Cluster).await;
+        if joined.is_ok() {
+            self.learn_members().await;
+        }
+        let (own, mut remote) = (runtime.name().atom(), self.members(group));
+        remote.retain(|pid| pid.node != *own);
+        let count = local + self.send_to(remote, message).await?;
+        match joined {
+            Err(error) if error.fails_broadcast() => Err(SendError::NotJoined(own.clone())),
+            _ => Ok(count),
         }
     }
 

@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use futures_util::future::join_all;
-use tokio::time::{Instant, timeout};
+use tokio::time::{timeout, timeout_at};
 
 use super::{Groups, Handle, JoinError};
 use crate::dist::Flags;
@@ -30,28 +30,22 @@ impl Groups {
         self.synchronize().await.map_err(JoinError::Unconfirmed)
     }
 
-    /// Does the same as [`Groups::ready`] for the first broadcasts. Returns a running member of the
-    /// cluster whose group members are unknown.
-    pub(super) async fn exchange_once(&self) -> Result<(), Atom> {
-        if let Err(error) = self.0.core.runtime.joined(Need::Cluster).await {
-            let member = error.running_member();
-            return member.map_or(Ok(()), |member| Err(member.atom().clone()));
-        }
-        // Stop trying when the first attempt would have timed out. Otherwise a frozen node would
-        // stall each broadcast of a caller that cancels it before that.
+    /// Exchanges the members with each node whose members are still unknown, for the first
+    /// broadcast. It leaves out a node that does not answer, as later broadcasts do.
+    pub(super) async fn learn_members(&self) {
+        let mut nodes = self.nodes_to_ask();
+        nodes.retain(|node| !self.0.core.lock().scope.knows_members_of(node));
+        // Let all callers share one deadline. Otherwise a frozen node would stall each broadcast of
+        // a caller that cancels it earlier.
         let end = self.0.first_exchange_ends.get_or_init(|| after(TURN_LIMIT));
-        if Instant::now() < *end {
-            return self.synchronize().await;
-        }
+        let exchanges = join_all(nodes.iter().map(|node| self.exchange(node)));
+        let _ = timeout_at(*end, exchanges).await;
         self.0.has_exchanged.store(true, Ordering::Release);
-        Ok(())
     }
 
-    /// Exchanges the members with all connected nodes, and returns a node that did not answer.
-    pub(in crate::otp) async fn synchronize(&self) -> Result<(), Atom> {
+    /// Returns the nodes that may run this scope.
+    fn nodes_to_ask(&self) -> Vec<Atom> {
         let runtime = &self.0.core.runtime;
-        let has_joined = runtime.has_joined();
-        let lasting = runtime.lasting_line(TURN_LIMIT).await?;
         let peers = runtime.peers();
         let expected = runtime.listed_except(&peers).into_iter();
         let members = expected.filter(|(_, state)| state.is_member);
@@ -65,6 +59,14 @@ impl Groups {
                 nodes.push(peer.name.atom().clone());
             }
         }
+        nodes
+    }
+
+    /// Exchanges the members with all connected nodes, and returns a node that did not answer.
+    pub(in crate::otp) async fn synchronize(&self) -> Result<(), Atom> {
+        let runtime = &self.0.core.runtime;
+        let lasting = runtime.lasting_line(TURN_LIMIT).await?;
+        let (has_joined, nodes) = (runtime.has_joined(), self.nodes_to_ask());
         let answers = join_all(nodes.iter().map(|node| self.exchange(node))).await;
         self.0.has_exchanged.fetch_or(has_joined, Ordering::Release);
         answers.into_iter().collect::<Result<(), Atom>>()?;

@@ -61,6 +61,8 @@ struct Peer {
     /// Whether it has got our members. Only then may it get changes: an OTP 25 or 27 ends at a `leave` of a process that it does
     /// not know.
     has_members: bool,
+    /// Whether it has sent its members.
+    is_synchronized: bool,
     members: Members,
 }
 
@@ -254,6 +256,12 @@ impl Scope {
         self.peers.keys().any(|scope| scope.node == *node)
     }
 
+    /// Returns whether the scope of `node` has sent its members.
+    pub(super) fn knows_members_of(&self, node: &Atom) -> bool {
+        let mut peers = self.peers.iter();
+        peers.any(|(scope, peer)| scope.node == *node && peer.is_synchronized)
+    }
+
     /// Asks by the protocol that all releases know.
     fn ask(&mut self, node: &Atom) {
         let message = wire::discover(&self.own, Version::Zero);
@@ -267,7 +275,7 @@ impl Scope {
             Message::Members(scope, version, members) => {
                 if let Some((_, peer)) = self.meet(&scope, version, now) {
                     let changes = peer.members.changes(&members);
-                    peer.members = members;
+                    (peer.members, peer.is_synchronized) = (members, true);
                     self.changed(changes);
                 }
             }
@@ -317,6 +325,7 @@ impl Scope {
         let peer = self.peers.entry(scope.clone()).or_insert(Peer {
             version,
             has_members: false,
+            is_synchronized: false,
             members: Members::default(),
         });
         Some((is_new, peer))

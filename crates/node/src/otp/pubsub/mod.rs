@@ -106,8 +106,8 @@ pub enum PubSubError {
          connections, or wait until the application has started"
     )]
     NotRunning(String),
-    /// A member of the cluster runs, but this node has not [joined](crate::Node::joined). Only the
-    /// subscribers here and on the connected nodes got the broadcast.
+    /// This node has not [joined](crate::Node::joined) although a member of the cluster runs, or
+    /// has stopped. Only the subscribers here and on the connected nodes got the broadcast.
     #[error("the broadcast has not reached the whole cluster: {0}")]
     NotJoined(NotJoined),
     /// Another process of this node is registered under a name that subscriptions need.
@@ -286,8 +286,8 @@ impl PubSub {
         Ok(())
     }
 
-    /// Fails if no node runs the PubSub. Unless this node `has_cluster`, it also fails if no peer
-    /// says that it does.
+    /// Fails if no node runs the PubSub. If this node `has_cluster`, a peer that does not deny the
+    /// PubSub counts as running it. Otherwise only a peer that confirms it does.
     async fn check_running(&self, has_cluster: bool) -> Result<(), PubSubError> {
         let is_denied = self.existence.is_denied(&self.runtime, &self.group).await;
         if self.existence.is_known() || has_cluster && !is_denied {
@@ -468,7 +468,7 @@ impl PubSub {
             // Box this rare future, so that it does not enlarge that of every broadcast.
             Box::pin(self.check_running(has_cluster)).await?;
         }
-        if let Some(error) = not_joined.filter(|error| error.running_member().is_some()) {
+        if let Some(error) = not_joined.filter(|error| error.fails_broadcast()) {
             return Err(PubSubError::NotJoined(*error));
         }
         let lost = lasting.filter(|(_, line)| !line.is_up());

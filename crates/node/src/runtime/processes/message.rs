@@ -99,6 +99,14 @@ pub enum SendError {
     /// The node is not connected, or its connection has ended meanwhile.
     #[error("not connected to {:?}: the message was not sent", .0.as_str())]
     NotConnected(Atom),
+    /// A group's broadcast has reached only the members that this node knows. The node, which has
+    /// this name, has not [joined](crate::Node::joined) a cluster that runs, or has stopped.
+    #[error(
+        "the message has not reached the whole cluster, because {} has not joined it: \
+         Node::joined says why",
+        .0.as_str()
+    )]
+    NotJoined(Atom),
     /// The message cannot be encoded.
     #[error(transparent)]
     Encode(#[from] SerializeError),

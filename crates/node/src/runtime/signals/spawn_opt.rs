@@ -144,7 +144,7 @@ impl Process {
         };
         let sent = connection.signal_with_room(&control, Some(&arguments), When::Now);
         sent.await.map_err(|error| match error {
-            SendError::NotConnected(_) => gone(),
+            SendError::NotConnected(_) | SendError::NotJoined(_) => gone(),
             SendError::Encode(error) => SpawnError::Arguments(error),
         })?;
         unsent.number = None;
