@@ -106,11 +106,22 @@ fn the_level_of_a_handler_with_filters_is_named() {
     with_each(|ground| {
         let raise = ":logger.set_handler_config(:default, :level, :error)";
         ground.beam.value(&format!("{ADD_WITH_MASK}; {raise}"));
-        for (flags, is_named) in [(&[][..], true), (&["--unfiltered"], false)] {
-            let events = logs(ground, &[&["-l", "warning", "-c", "1"], flags].concat());
+        for (primary, flags, is_named) in [
+            ("all", &["-l", "warning"][..], true),
+            ("all", &[], true),
+            ("warning", &[], true),
+            ("warning", &["-l", "debug"], true),
+            ("all", &["-l", "warning", "--unfiltered"], false),
+            ("all", &["-l", "error"], false),
+            ("error", &[], false),
+        ] {
+            let set = format!(":logger.set_primary_config(:level, :{primary})");
+            ground.beam.value(&set);
+            let events = logs(ground, &[&["-c", "1"], flags].concat());
             ground.beam.value(PAID);
             let (.., stderr) = events.end();
-            assert_eq!(stderr.contains("level is error"), is_named, "{stderr}");
+            let case = format!("{primary}, {flags:?}: {stderr}");
+            assert_eq!(stderr.contains("level is error"), is_named, "{case}");
             ground.beam.wait_until(FOLLOWED, "[]", LIMIT);
         }
     });

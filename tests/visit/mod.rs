@@ -17,6 +17,7 @@ mod job;
 mod limits;
 mod listening;
 mod logs;
+mod logs_choice;
 mod logs_handler;
 mod names;
 mod output;

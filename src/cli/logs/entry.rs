@@ -17,10 +17,13 @@ pub(super) struct Entry<'a> {
     pid: Option<&'a Pid>,
     metadata: Map<String, Value>,
     message: String,
+    /// Whether the node logs only through handlers whose masking we cannot apply.
+    pub(super) is_unmasked: bool,
 }
 
 impl Entry<'_> {
-    /// Reads `{Level, Microseconds, Pid, Metadata, Text}`. Time and pid can be any term.
+    /// Reads `{Level, Microseconds, Pid, Metadata, Text}`, which may end with `unmasked`. Time and
+    /// pid can be any term.
     pub(super) fn read(term: &Term) -> Entry<'_> {
         let part = |index| term.as_tuple().and_then(|parts| parts.get(index));
         let level = part(0).and_then(Term::as_atom).and_then(Level::from_name);
@@ -38,6 +41,7 @@ impl Entry<'_> {
             pid: part(2).and_then(Term::as_pid),
             metadata: metadata.collect(),
             message,
+            is_unmasked: part(5).and_then(Term::as_atom) == Some("unmasked"),
         }
     }
 

@@ -4,6 +4,7 @@
 
 mod entry;
 
+use std::cell::Cell;
 use std::io;
 use std::time::Duration;
 
@@ -81,10 +82,8 @@ impl Command for LogsArgs {
     }
 
     async fn run(&self, visitor: &Visitor, settings: &Visit) -> Result<Answer, Failure> {
-        if let Some(wanted) = self.level {
-            let limit = settings.timeout.unwrap_or(AT_ONCE);
-            check_level(visitor, wanted, self.unfiltered, limit).await?;
-        }
+        let limit = settings.timeout.unwrap_or(AT_ONCE);
+        self.check_level(visitor, limit).await;
         let wanted = Level::ALL
             .into_iter()
             .filter(|level| Some(*level) >= self.level);
@@ -98,8 +97,16 @@ impl Command for LogsArgs {
                 .bind("Wanted", wanted.clone())
         };
         let (zone, in_colour) = (TimeZone::system(), is_in_colour(&io::stdout()));
+        let has_warned = Cell::new(false);
         let show = |entry: &Term, _: &StructTexts| {
             let entry = Entry::read(entry);
+            if entry.is_unmasked && !has_warned.replace(true) {
+                console::warning(format_args!(
+                    "{} logs only through handlers that this command cannot follow, so it cannot \
+                     apply their masking, and may show secrets",
+                    visitor.peer()
+                ));
+            }
             if settings.json {
                 entry.json(visitor.peer())
             } else {
@@ -112,28 +119,44 @@ impl Command for LogsArgs {
     }
 }
 
-/// Tells the user if the node discards events of the `wanted` level before our filter sees them.
-async fn check_level(
-    visitor: &Visitor,
-    wanted: Level,
-    is_unfiltered: bool,
-    limit: Duration,
-) -> Result<(), Failure> {
-    let script = Script::new(include_bytes!("level.etf")).checking_atoms();
-    let peer = visitor.peer();
-    let (primary, of_handler): (Atom, Atom) = script.run(visitor.runtime(), peer, limit).await?;
-    let (primary, of_handler) = (primary.as_str(), of_handler.as_str());
-    let discards = |level: &str| level == "none" || Level::from_name(level) > Some(wanted);
-    if discards(primary) {
-        console::note(format_args!(
-            "the log level of {peer} is {primary}, so it discards {wanted} events; \
-             Logger.put_module_level/2 or logger:set_module_level/2 changes that for one module"
-        ));
-    } else if discards(of_handler) && !is_unfiltered {
-        console::note(format_args!(
-            "the log handler of {peer} has filters, and its level is {of_handler}, so only \
-             --unfiltered shows {wanted} events"
-        ));
+impl LogsArgs {
+    /// Tells the user if the node discards wanted events before our filter sees them.
+    async fn check_level(&self, visitor: &Visitor, limit: Duration) {
+        let script = Script::new(include_bytes!("level.etf")).checking_atoms();
+        let peer = visitor.peer();
+        let (primary, of_handler): (Atom, Atom) =
+            match script.run(visitor.runtime(), peer, limit).await {
+                Ok(levels) => levels,
+                // Go on, because the job waits for a busy node, and explains a lasting failure.
+                Err(_) => {
+                    return console::note(format_args!(
+                        "the log levels of {peer} cannot be read, so it may discard events"
+                    ));
+                }
+            };
+        let primary = match primary.as_str() {
+            "all" => Some(Level::Debug),
+            name => Level::from_name(name),
+        };
+        if let Some(wanted) = self.level
+            && primary.is_none_or(|primary| primary > wanted)
+        {
+            console::note(format_args!(
+                "the log level of {peer} is {}, so it discards {wanted} events; \
+                 Logger.put_module_level/2 or logger:set_module_level/2 changes that for one \
+                 module",
+                primary.map_or("none", Level::as_str)
+            ));
+        }
+        if let Some(lowest) = primary.and(primary.max(self.level))
+            && let Some(of_handler) = Level::from_name(of_handler.as_str())
+            && of_handler > lowest
+            && !self.unfiltered
+        {
+            console::note(format_args!(
+                "the log handler of {peer} has filters, and its level is {of_handler}, so only \
+                 --unfiltered shows less severe events"
+            ));
+        }
     }
-    Ok(())
 }

@@ -4,7 +4,8 @@
 % has our filter, and Hub is the table of the hub.
 %
 % A layout is {keys, all | Keys} for our own layout with that metadata, or {format, Fun} if the text
-% of Fun(Event, IsHuge) is the message.
+% of Fun(Event, IsHuge) is the message. It is `unknown' if we cannot follow any of the node's
+% handlers. An entry then has the sixth element `unmasked'.
 
 Text = fun(Event, IsHuge) ->
     Bindings = #{'Event' => Event, 'IsHuge' => IsHuge},
@@ -72,10 +73,6 @@ ConsoleLayout = fun(#{utc_log := IsUtc}) ->
     end,
     case ElixirLayout(Template, Keys) of custom -> {format, Format}; Layout -> Layout end
 end,
-HasConsole = fun() ->
-    Backends = application:get_env(logger, backends, []),
-    lists:member(console, Backends) orelse lists:member('Elixir.Logger.Backends.Console', Backends)
-end,
 
 % Returns the layout of the handler that writes the node's log. Fails if our filter does not belong
 % to Owner, because its events may then have missed the filters of that handler.
@@ -85,8 +82,10 @@ ReadLayout = fun() ->
     case Handler of
         none ->
             {keys, []};
+        unknown ->
+            unknown;
         #{module := 'Elixir.Logger.Handler', config := Config} ->
-            case HasConsole() of true -> ConsoleLayout(Config); false -> {keys, []} end;
+            ConsoleLayout(Config);
         #{formatter := Formatter} ->
             FormatterLayout(Formatter)
     end
@@ -108,6 +107,8 @@ Show = fun
         end,
         [{Level, maps:get(time, Meta, none), maps:get(pid, Meta, none), Pairs,
           Message(Event, IsHuge)}];
+    Show(unknown, Event, IsHuge) ->
+        [erlang:append_element(Entry, unmasked) || Entry <- Show({keys, []}, Event, IsHuge)];
     Show(_, #{is_partial := true}, _) ->
         error(is_partial);
     Show({format, Format}, Event, IsHuge) ->

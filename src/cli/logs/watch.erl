@@ -1,7 +1,7 @@
-% Sends `ready`, and then {Level, Microseconds, Pid, Metadata, Text} for each log event of the
-% Wanted levels. Returns a warning if it must be started again. Unless IsUnfiltered is true, the
-% node's handler decides what it shows. CallbacksFile is what callbacks.erl exports, and TextCode
-% is logger/text.erl of the library.
+% Sends `ready`, and then an entry of view.hrl for each log event of the Wanted levels.
+% Returns a warning if it must be started again. Unless IsUnfiltered is true, the node's handler
+% decides what it shows. CallbacksFile is what callbacks.erl exports, and TextCode is
+% logger/text.erl of the library.
 %
 % All commands that watch this node share one filter, so a log call costs the same however many
 % watch. It sends each event to the hub, which passes it on to those that keep up. A handler would
