@@ -139,7 +139,18 @@ impl Beamlink {
         }
     }
 
-    /// What it wrote to stderr.
+    /// Waits for at most `limit` until a line on stderr contains `part`, and returns all of stderr.
+    ///
+    /// # Panics
+    /// Panics if no line does.
+    #[track_caller]
+    pub fn stderr_with(&self, limit: Duration, part: &str) -> String {
+        self.wait_stderr(limit, |line| line.contains(part));
+        self.stderr()
+    }
+
+    /// Returns what has been read of its stderr. That lags behind its other effects, so use
+    /// [`Beamlink::stderr_with`] if a line must be there.
     pub fn stderr(&self) -> String {
         self.running.stderr.all().join("\n")
     }

@@ -169,6 +169,10 @@ impl Bridge {
             "route add default dev eth0".to_owned(),
         ];
         ip_all(&namespace, &own);
+        // Keep the kernel from giving the gossip port to a socket that asks for any port. Go on if
+        // that fails, because containers often mount this directory read-only.
+        let reserve = || fs::write("/proc/sys/net/ipv4/ip_local_reserved_ports", "45892");
+        let _ = inside(&namespace, reserve);
         let folder = format!("/etc/netns/{namespace}");
         fs::create_dir_all(&folder)
             .and_then(|()| fs::write(format!("{folder}/hosts"), hosts))

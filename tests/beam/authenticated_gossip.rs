@@ -131,6 +131,7 @@ fn bad_heartbeats_cause_no_dial_and_few_lines_that_name_their_causes() {
         assert!(send.output().unwrap().status.success());
         lists(&mut nodes[1], GUEST, LONG_LIMIT);
         assert_eq!(nodes[0].value("Fixture.Nodes.events()"), "[]");
+        guest.wait_event(LONG_LIMIT, |event| is_event(event, "nodeup"));
         let mut events = guest.events();
         events.retain(|event| is_event(event, "heartbeat_rejected"));
         assert!((3..=9).contains(&events.len()), "{events:?}");

@@ -119,7 +119,7 @@ fn a_hidden_guest_takes_a_free_place_and_the_printed_fix_lifts_the_limit() {
         // One warning has the fix for all nodes, and the library says why this guest is hidden.
         second.wait_event(LONG_LIMIT, |event| is_event(event, "exesdb_defect"));
         second.wait_stderr(LONG_LIMIT, |line| line.contains("beamlink rpc"));
-        let log = second.stderr();
+        let log = second.stderr_with(LONG_LIMIT, "joining as a hidden node");
         assert_eq!(log.matches("joining as a hidden node").count(), 1, "{log}");
         let warnings = log.lines().filter(|line| line.contains("beamlink rpc"));
         let [warning] = Vec::from_iter(warnings)[..] else {

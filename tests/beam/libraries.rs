@@ -188,11 +188,7 @@ fn join_takes_a_name_that_a_ring_ignores() {
             let guest = join(host, GUEST, &[]);
             lists(&mut app, RING_SAFE_GUEST, LIMIT);
             assert_eq!(app.value(ARRIVALS), "[nodeup: :visible]", "{ring}");
-            let log = guest.stderr();
-            assert!(
-                log.contains(&format!("a ring of {library} on app@")),
-                "{log}"
-            );
+            let log = guest.stderr_with(LIMIT, &format!("a ring of {library} on app@"));
             assert!(!log.contains("choose a name"), "{log}");
         });
     }

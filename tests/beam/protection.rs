@@ -90,7 +90,7 @@ fn a_node_is_protected_before_it_sees_the_guest_and_again_after_its_restart() {
 
         // The hint to set the variable stays, and each node and the guest log the change once.
         guest.wait_event(LIMIT, |event| is_event(event, "exesdb_defect"));
-        let log = guest.stderr();
+        let log = guest.stderr_with(LIMIT, PROTECTED);
         assert_eq!(log.matches(PROTECTED).count(), 1, "{log}");
         guest.terminate();
         for node in [&mut staying, &mut restarted] {

@@ -147,11 +147,16 @@ impl Network {
     }
 }
 
-/// Waits until `node` lists `guest`, and says how long that took.
+/// Waits until `node` lists `guest` and has told its monitors, and returns how long that took.
+///
+/// A node is in `Node.list()` before `nodeup` is sent. Only after both does `net_kernel` mark the
+/// connection as `up`, so a test can then read what a monitor has recorded.
 #[track_caller]
 pub(crate) fn lists(node: &mut BeamNode, guest: &str, limit: Duration) -> Duration {
+    let guest = format!("String.to_atom({guest:?})");
+    let is_up = format!("Enum.any?(:ets.lookup(:sys_dist, {guest}), &(elem(&1, 3) == :up))");
     node.wait_until(
-        &format!("{guest:?} |> String.to_atom() |> then(&(&1 in Node.list()))"),
+        &format!("{guest} in Node.list() and {is_up}"),
         "true",
         limit,
     )

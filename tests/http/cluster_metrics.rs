@@ -55,9 +55,15 @@ impl Guest {
     /// Waits until `/metrics/cluster` has all of `wanted`, and nothing of `unwanted`.
     #[track_caller]
     fn expect(&self, wanted: &[&str], unwanted: &[&str]) {
+        self.expect_at("/metrics/cluster", wanted, unwanted);
+    }
+
+    /// Does the same for the answer at `path`.
+    #[track_caller]
+    fn expect_at(&self, path: &str, wanted: &[&str], unwanted: &[&str]) {
         let begin = Instant::now();
         loop {
-            let text = self.get("/metrics/cluster");
+            let text = self.get(path);
             let has = |part: &&str| text.contains(part);
             if wanted.iter().all(has) && !unwanted.iter().any(has) {
                 return;
@@ -180,7 +186,7 @@ fn a_store_whose_members_have_all_died_is_not_examined_although_another_node_ans
         let _application = members(&host, &["app@localhost"], 60);
         connect(&mut store, "app@localhost");
         connect(&mut store, GUEST);
-        host.until(|| guest.get("/api/cluster").contains("leads reg_gh"), true);
+        guest.expect_at("/api/cluster", &["leads reg_gh"], &[]);
         guest.expect(&["beamlink_cluster_examined 1"], &[]);
         store.kill9();
         let fault = r#"beamlink_cluster_fault_seconds{code="node-unknown"}"#;

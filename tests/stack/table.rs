@@ -9,6 +9,7 @@ use std::process::{Command, Stdio};
 use interop::SpawnGuarded as _;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
+use tempfile::NamedTempFile;
 
 use super::{Ran, START, STOP, Stack};
 
@@ -23,6 +24,12 @@ CMD ["env", "EX_ESDB_CLUSTER_SECRET=another", "/opt/ex_esdb/bin/ex_esdb", "start
 /// Its nodes exit at once, so their replicas cannot be exported.
 const CRASHING: &str = r#"FROM good
 CMD ["false"]"#;
+
+/// The stack's settings. Its gossip port is among those that Linux gives to a socket that asks for
+/// any port, as Docker's name server does in each container. A node then fails with `eaddrinuse`.
+const SETTINGS: &str = include_str!("../../interop/ex-esdb/.env.cluster");
+/// The stack's gossip port, and the one that this table uses for its hundreds of containers.
+const GOSSIP_PORTS: [&str; 2] = ["=45892", "=25892"];
 
 const NODES: [&str; 3] = ["ex-esdb0", "ex-esdb1", "ex-esdb2"];
 
@@ -50,6 +57,7 @@ const STATES: [State; 7] = [
 /// A stack of three nodes, and the streams in which it has acknowledged an event.
 struct Operator {
     stack: Stack,
+    settings: NamedTempFile,
     streams: Vec<String>,
     /// Whether a node never joins, so that each script waits for its whole time limit.
     has_odd_node: bool,
@@ -65,8 +73,13 @@ impl Operator {
             let build = format!("docker build --tag {name} - <<'END'\n{dockerfile}\nEND");
             stack.bash(&build).succeeds();
         }
+        let [usual, unassigned] = GOSSIP_PORTS;
+        assert!(SETTINGS.contains(usual));
+        let settings = NamedTempFile::new().unwrap();
+        std::fs::write(&settings, SETTINGS.replace(usual, unassigned)).unwrap();
         let operator = Operator {
             stack,
+            settings,
             streams: Vec::new(),
             has_odd_node: false,
         };
@@ -77,6 +90,7 @@ impl Operator {
     fn command(&self, script: &str, image: Option<&str>) -> Command {
         let scripts = Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts");
         let mut command = self.stack.command(scripts.join(script));
+        command.env("EX_ESDB_ENV_FILE", self.settings.path());
         if script == START {
             command.args(["--nodes", "3", "--no-gater", "--no-beamlink"]);
         }

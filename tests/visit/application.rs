@@ -86,6 +86,8 @@ fn lost_and_unanswering_peers_are_named() {
         beam.value(
             ":persistent_term.put(:b, :erpc.call(:b@localhost, Process, :whereis, [:init]))",
         );
+        // Let `global` finish its exchange with the node, or it would dial the dead node again.
+        beam.value(":global.sync()");
         drop(others.remove(0));
         beam.wait_until("Node.list()", "[]", LIMIT);
         // An earlier visitor is no lost peer.
@@ -94,6 +96,9 @@ fn lost_and_unanswering_peers_are_named() {
         ground
             .beam
             .value("spawn(:erpc, :call, [:c@localhost, :erlang, :node, []])");
+        let connecting = "for entry <- :ets.tab2list(:sys_dist), \
+            elem(entry, 3) == :pending, do: elem(entry, 1)";
+        ground.beam.wait_until(connecting, "[:c@localhost]", LIMIT);
         let (_, value) = report(&ground, &[PEER]);
         others[0].thaw();
         let account = &value["loads"][0]["account"];
