@@ -110,7 +110,6 @@ pub(crate) struct Programs {
     /// `None` when they were not built.
     pub(crate) peers: Option<PathBuf>,
     beamlink: Option<PathBuf>,
-    released: Option<PathBuf>,
 }
 
 impl Programs {
@@ -131,7 +130,6 @@ impl Programs {
         Ok(Programs {
             ours,
             beamlink: found(folder.join("beamlink")),
-            released: found(folder.join("beamlink-0.3.0")),
             peers: found(target.join("peers").join(profile).join("peers")),
         })
     }
@@ -140,12 +138,6 @@ impl Programs {
     pub(crate) fn beamlink(&self) -> Result<&Path, Failure> {
         let missing = || Failure("the command beamlink is not built: run scripts/bench".to_owned());
         self.beamlink.as_deref().ok_or_else(missing)
-    }
-
-    /// Returns the command of beamlink 0.3.0.
-    pub(crate) fn released(&self) -> Result<&Path, Failure> {
-        let missing = || Failure("beamlink 0.3.0 is not built: run scripts/bench".to_owned());
-        self.released.as_deref().ok_or_else(missing)
     }
 
     /// Starts a program that reaches `peer` by `beamlink::connect`.

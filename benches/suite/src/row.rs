@@ -151,14 +151,18 @@ impl Row {
         })
     }
 
-    /// Returns whether all runs missed `target` beside the same contender.
+    /// Returns whether the median of the runs misses `target`, beside any of its contenders.
     pub(crate) fn misses(&self, target: &Target) -> bool {
-        let always = |cell: &Cell| !cell.figures.iter().any(|seen| target.holds(*seen));
+        let misses = |cell: &Cell| !target.holds(cell.median());
         if target.beside.is_empty() {
-            return self.cell(&target.of).is_some_and(always);
+            return self.cell(&target.of).is_some_and(misses);
         }
         let ratio = |other: &String| self.ratio(&target.of, other);
-        target.beside.iter().filter_map(ratio).any(|it| always(&it))
+        target
+            .beside
+            .iter()
+            .filter_map(ratio)
+            .any(|ratio| misses(&ratio))
     }
 }
 
@@ -230,14 +234,23 @@ mod tests {
     }
 
     #[test]
-    fn a_target_is_missed_if_all_runs_miss_it_beside_one_contender() {
+    fn a_target_is_missed_if_the_median_misses_it_beside_one_contender() {
         let row = row();
         assert!(!row.misses(&Target::at_most(0.1).times(["OTP 25"])));
         let both = Target::at_most(0.1).times(["OTP 25", "OTP 27"]);
         assert_eq!(both.text(), "≤ 0.1 × OTP 25, OTP 27");
         assert!(row.misses(&both));
-        assert!(!row.misses(&Target::at_least(2.5)));
-        assert!(row.misses(&Target::at_least(3.5)));
+        assert!(!row.misses(&Target::at_least(2.0)));
+        assert!(row.misses(&Target::at_least(2.5)));
+        assert!(row.misses(&Target::at_most(1.5)));
+        let mut cells = Cells::default();
+        for (ours, beam) in [(1.0, 4.0), (2.0, 2.0), (3.0, 4.0)] {
+            cells.add(OURS, ours);
+            cells.add("OTP 29", beam);
+        }
+        let uneven = Row::new("calls", "call", "µs", cells, Vec::new());
+        assert!(uneven.misses(&Target::at_most(0.5).times(["OTP 29"])));
+        assert!(!uneven.misses(&Target::at_most(0.75).times(["OTP 29"])));
         assert!(!row.misses(&Target::at_least(2.0).times(["OTP 29"])));
     }
 

@@ -93,7 +93,8 @@ pub(crate) fn markdown(series: &Series, titles: &[(&str, &str)]) -> String {
         plots,
     } = series;
     let mut out = format!(
-        "# Results of `./scripts/bench`\n\n{}\n- Runs: {runs}. Rounds in a run: {rounds}.\n\n\
+        "# Results of `./scripts/bench`\n\n{}\n- Runs: {runs}. Rounds in a run: {rounds}, but one \
+         for a restore and for `inspect --watch`.\n\n\
          Each figure is the median of the runs, followed by their range. A ratio is beamlink's \
          figure\ndivided by the other one of the same run, and is given as its range over the \
          runs. For a time or a\nsize, less than 1 favours beamlink; for a rate, more does. p50 is the \

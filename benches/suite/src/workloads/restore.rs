@@ -1,10 +1,11 @@
-//! How fast `events restore` fills an empty store, beside `events import` of beamlink 0.3.0.
+//! How fast `events restore` fills an empty store, beside the same transactions from a process on
+//! the leader, which are its limit.
 
-use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use interop::EventStore;
+use data_encoding::BASE64;
+use interop::{BeamNode, EventStore};
 
 use super::backup::{call, fill, set_triggers};
 use super::{Measured, Plan};
@@ -17,7 +18,8 @@ const EVENTS: usize = 30_000;
 const STREAMS: usize = 100;
 /// How long a restore waits for the writes to stop. The rate leaves that out.
 const QUIET: Duration = Duration::from_secs(10);
-const IMPORT: &str = "`import` of 0.3.0";
+const ON_NODE: &str = "a process on the leader";
+const MODULE: &str = include_str!("restore.ex");
 
 /// Returns no rows for the stand-in, which has neither a Raft log on a disk nor triggers.
 pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
@@ -27,9 +29,16 @@ pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
     let (epmd, events) = (lab.epmd.port(), plan.of(EVENTS));
     let mut store = cores::on(FAR, || EventStore::start(COOKIE, epmd))?;
     fill(&mut store, events, STREAMS)?;
-    let (member, directory) = (&mut store.members[0], tempfile::tempdir()?);
+    let (member, directory) = (leader(&mut store)?, tempfile::tempdir()?);
+    let module = BASE64.encode(MODULE.as_bytes());
+    call(
+        member,
+        &format!("Code.compile_string(Base.decode64!({module:?})); :ok"),
+    )?;
+    call(member, "Bench.Restore.prepare()")?;
     let (node, file) = (member.name().to_owned(), directory.path().join("export"));
-    let run = |program: &Path, action: &str| {
+    let program = lab.programs.beamlink()?;
+    let run = |action: &str| {
         let mut command = Command::new(program);
         command.args(["events", action, "--node", &node]).arg(&file);
         command
@@ -41,28 +50,45 @@ pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
             output => Err(Failure(format!("the {action} has failed: {output:?}"))),
         }
     };
-    run(lab.programs.beamlink()?, "export")?;
-    let contenders = [
-        (OURS, lab.programs.beamlink()?, "restore", QUIET),
-        (IMPORT, lab.programs.released()?, "import", Duration::ZERO),
-    ];
+    run("export")?;
     let mut rows = Vec::new();
-    for (triggers, has_triggers, ratio) in [("without", false, 4.0), ("with", true, 1.7)] {
+    for (triggers, has_triggers) in [("without", false), ("with", true)] {
         let mut cells = Cells::default();
-        // One round is enough, because the imports of 0.3.0 take up to half a minute.
-        for (contender, program, action, wait) in contenders {
-            // Turn the trigger off first, because it crashes the store if a stream is deleted.
-            set_triggers(member, false)?;
-            call(member, ":ok = :khepri.delete(:reg_gh, [:streams])")?;
-            set_triggers(member, has_triggers)?;
-            // Let the members finish the work of the last contender.
-            std::thread::sleep(Duration::from_secs(3));
-            let time = run(program, action)?.saturating_sub(wait);
-            cells.add(contender, events as f64 / time.as_secs_f64());
-        }
+        // These rows have one round, because each contender takes up to half a minute.
+        erase(member, has_triggers)?;
+        let time = run("restore")?.saturating_sub(QUIET);
+        cells.add(OURS, events as f64 / time.as_secs_f64());
+        erase(member, has_triggers)?;
+        let time = run_on_node(member)?;
+        cells.add(ON_NODE, events as f64 / time.as_secs_f64());
         let name = format!("a restore of {events} events, {triggers} ExESDB's triggers");
-        let targets = vec![Target::at_least(ratio).times([IMPORT])];
+        let targets = vec![Target::at_least(0.5).times([ON_NODE])];
         rows.push(Row::new("restore", name, "events/s", cells, targets));
     }
     Ok(rows.into())
+}
+
+fn leader(store: &mut EventStore) -> Result<&mut BeamNode, Failure> {
+    let leads = |member: &mut BeamNode| member.value("Fixture.EventStore.leader?()") == "true";
+    let index = store.members.iter_mut().position(leads);
+    let index = index.ok_or_else(|| Failure("the store has no leader".to_owned()))?;
+    Ok(&mut store.members[index])
+}
+
+/// Deletes all events, and lets the members finish the work of the last contender.
+fn erase(member: &mut BeamNode, has_triggers: bool) -> Result<(), Failure> {
+    // Turn the trigger off first, because it crashes the store if a stream is deleted.
+    set_triggers(member, false)?;
+    call(member, ":ok = :khepri.delete(:reg_gh, [:streams])")?;
+    set_triggers(member, has_triggers)?;
+    std::thread::sleep(Duration::from_secs(3));
+    Ok(())
+}
+
+/// Returns how long the member takes for the transactions of a restore.
+fn run_on_node(member: &mut BeamNode) -> Result<Duration, Failure> {
+    let answer = member.ask("Bench.Restore.run()");
+    let microseconds = answer.as_ref().ok().and_then(|text| text.parse().ok());
+    let failure = || Failure(format!("{ON_NODE} has failed: {answer:?}"));
+    microseconds.map(Duration::from_micros).ok_or_else(failure)
 }
