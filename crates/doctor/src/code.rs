@@ -153,13 +153,14 @@ fn wait() -> Steps {
         .role(Role::Wait)
 }
 
-/// Returns the remedy for an erased store. `host` has the backup that `command` names. It is `None`
-/// if the command has the placeholder `DIR`.
+/// Returns the remedy for an erased store, which tells the user to run `command` on the `host` of
+/// the backup. Pass no host if no backup is known, and the command has the placeholder `DIR`.
 pub(crate) fn restore(command: String, host: Option<&str>) -> Steps {
     let run = match host {
-        Some(host) => {
-            passive(format!(". On {host}, as the owner of the backup, run ")).command(command)
-        }
+        Some(host) => passive(format!(
+            ". On {host} or its Docker host, as root or the owner of the backup, run "
+        ))
+        .command(command),
         None => passive(". Run ")
             .command(command)
             .text(", where DIR is the directory of a backup, or an export"),
@@ -184,7 +185,7 @@ pub(crate) const STOP_WRITES: &str = "stop the writes, but no node or applicatio
     ExESDB, and wait 10 s for appends under way";
 
 /// The beginning of each remedy that lets a node join, in the output of `explain`.
-const JOINING: &str = "with ExESDB, stop the writes first, as \"Start a crashed member\" in \
+const JOINING: &str = "with ExESDB, stop the writes first, as \"Restart or start a member\" in \
     docs/guides/operate-exesdb.md says. Then ";
 
 fn stop_writes() -> Steps {
@@ -1054,7 +1055,8 @@ codes! {
             ". Only if it is gone for good, remove it with the command that the doctor prints"
         ).role(Role::Removal),
         more: "A node counts as a member until it is removed, and may still be named as the \
-            leader. For a store that is not ExESDB's, use its application's tools instead.",
+            leader. The page also reports this if a store had several members, and all but one \
+            have left it. For a store that is not ExESDB's, use its application's tools instead.",
     }
     MemberStalled = "member-stalled", ExEsdb, Fault {
         title: "A store member does not write its log",

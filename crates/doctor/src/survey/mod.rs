@@ -55,7 +55,7 @@ pub use environment::Environment;
 pub use facts::{Facts, Interface, Limits};
 pub(crate) use gossip::Authenticated;
 pub use gossip::{Origin, Strategy, gossip_secrets_of};
-pub use losses::Loss;
+pub use losses::{KnownStore, Loss};
 pub use matrix::Matrix;
 pub use mnesia::Mnesia;
 pub use node::{Examined, Other};

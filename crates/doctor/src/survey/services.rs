@@ -9,6 +9,7 @@ use super::gateway::Gateway;
 use super::gossip::Authenticated;
 use super::libraries::Libraries;
 use super::logs;
+use super::losses::KnownStore;
 use super::mnesia::Mnesia;
 use super::node::Examined;
 use super::peer::{Known, Peer, Questions, Unknown};
@@ -41,6 +42,8 @@ pub struct Services {
     /// Whether it still has the events that were seen in its stores. Only a running node asks for
     /// them, because a visit has seen none before.
     pub(crate) first_events: Holdings,
+    /// The stores that the node remembers, if it is a guest.
+    pub(crate) known_stores: Vec<KnownStore>,
     /// Swarm, if it runs there.
     pub(crate) swarm: Known<Option<Swarm>>,
     /// The gateway of ExESDB, if it runs there.
@@ -73,6 +76,7 @@ impl Default for Services {
             logs: Ok(LogWatch::default()),
             workers: Ok(WorkerWatch::default()),
             first_events: Holdings::new(),
+            known_stores: Vec::new(),
             swarm: Ok(None),
             gateway: Ok(None),
             libraries: Ok(Libraries::default()),

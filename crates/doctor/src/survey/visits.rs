@@ -16,7 +16,7 @@ use super::delivery;
 use super::disagreement::confirm_disagreement;
 use super::libraries;
 use super::logs;
-use super::losses::Loss;
+use super::losses::{KnownStore, Loss};
 use super::names::names_at;
 use super::node::Examined;
 use super::peer::{Known, Peer};
@@ -148,8 +148,15 @@ impl Visits {
             }
         }
         visits.take_changes().await;
-        let (probes, by_others, losses) =
+        let (probes, by_others, guests) =
             tokio::join!(visits.probe(), visits.ask_by_others(), visits.ask_guests());
+        let mut losses = BTreeMap::new();
+        for (node, (stores, lost)) in guests {
+            if let Some(visit) = visits.done.get_mut(&node) {
+                visit.services.known_stores = stores;
+            }
+            losses.insert(node, lost);
+        }
         for (node, tls) in by_others {
             if let Some(visit) = visits.done.get_mut(&node) {
                 visit.services.tls = Ok(tls);
@@ -251,14 +258,16 @@ impl Visits {
         join_all(questions).await;
     }
 
-    /// Asks each guest that has answered for the stores that have lost events. A BEAM is not asked,
+    /// Asks each guest that has answered for its stores and their losses. A BEAM is not asked,
     /// because the question would add atoms there.
-    async fn ask_guests(&self) -> BTreeMap<NodeName, Vec<Loss>> {
+    async fn ask_guests(&self) -> BTreeMap<NodeName, (Vec<KnownStore>, Vec<Loss>)> {
         let questions = self.done.iter().filter_map(|(node, visit)| {
             let is_guest = visit.examined.is_guest() && !visit.examined.facts.as_ref()?.is_beam();
             let guest = Peer::visited(visit.visitor.as_ref()?);
-            (is_guest && self.scope.losses)
-                .then_some(async move { (node.clone(), Loss::ask(guest).await) })
+            (is_guest && self.scope.losses).then_some(async move {
+                let answers = tokio::join!(KnownStore::ask(guest), Loss::ask(guest));
+                (node.clone(), answers)
+            })
         });
         join_all(questions).await.into_iter().collect()
     }
