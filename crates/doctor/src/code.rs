@@ -1047,6 +1047,16 @@ codes! {
             restore has. To do without the events, move the backup's marked files away \
             (docs/BACKUP.md), and restart `join`.",
     }
+    StreamGap = "stream-gap", ExEsdb, Fault {
+        title: "A stream lacks some of its earlier events",
+        means: "ExESDB acknowledges appends to that stream, but overwrites them with the next ones",
+        remedy: passive(
+            "stop all writes to these streams, but stop no node or application that contains \
+             ExESDB. Then follow \"A stream with a gap\" in docs/BACKUP.md"
+        ),
+        more: "A write just after an erasure can leave such a gap. Only `beamlink doctor` looks \
+            for it, because that lists the versions of all streams.",
+    }
     MemberDown = "member-down", ExEsdb, Fault {
         title: "A store member does not answer",
         means: "the store can lose fewer members before writes stop",

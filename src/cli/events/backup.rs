@@ -19,7 +19,7 @@ use crate::cli::settings::Visit;
 use crate::cli::signals::Signals;
 use crate::cli::stdio::Blocking;
 use crate::cli::visit::{Answer, Failure};
-use crate::cli::{console, limits};
+use crate::cli::{console, foreign, limits};
 
 const CONTINUE: &str = "the import is incomplete; run the same command again to continue";
 const AFTER_CONFLICT: &str = "If the store was erased, run `beamlink events restore` in place of \
@@ -82,12 +82,16 @@ impl Action for Export {
             source = format!("the replica of {source} on {}", visitor.peer());
         }
         let progress = Progress::new("exported");
-        let backup = backup.replace(self.force);
-        let backup = backup.fail_on_loss(self.fail_on_loss);
         let backup = backup.on_progress(|done, total| progress.show(done, total));
+        let backup = backup.on_warning(|message| {
+            progress.erase();
+            console::warning(foreign::line(message));
+        });
         let export = async {
             if !is_dash(&self.file) {
-                return backup.save(&self.file).await.map(|it| (it.counts, it.kept));
+                let backup = backup.replace(self.force).fail_on_loss(self.fail_on_loss);
+                let saved = backup.save(&self.file).await?;
+                return Ok((saved.counts, saved.kept));
             }
             let stdout = duplicate(io::stdout()).map_err(BackupError::Write)?;
             Ok((backup.export(Blocking(stdout)).await?, None))
@@ -182,6 +186,7 @@ impl Action for Import {
             imported.stored_snapshots += one.stored_snapshots;
             imported.stored_is_lower_bound |= one.stored_is_lower_bound;
             imported.renamed += one.renamed;
+            imported.omitted_snapshots += one.omitted_snapshots;
         }
         let (events, snapshots) = (imported.stored_events, imported.stored_snapshots);
         let both = format!("{} and {}", of(events, "event"), of(snapshots, "snapshot"));
@@ -197,15 +202,20 @@ impl Action for Import {
             (count, false) => format!("all {count} exports"),
         };
         let mut text = format!("stored {stored}; {name} now contains {exports}");
+        let mut value = as_json(&store, imported.counts);
+        if imported.omitted_snapshots > 0 {
+            let omitted = of(imported.omitted_snapshots, "snapshot");
+            text += &format!(", except {omitted} that may describe another history");
+            value["omitted_snapshots"] = imported.omitted_snapshots.into();
+        }
         if imported.renamed > 0 {
             text += &format!(
-                "\nconflicts with the store: {}. The events and snapshots that differ are under \
-                 names that end in .conflict-N; `beamlink events streams` lists the \
-                 streams. Let the application decide how they fit together before the writes start",
+                "\nconflicts with the store: {}. The events that differ are under names that end \
+                 in .conflict-N; `beamlink events streams` lists the streams. Let the application \
+                 decide how they fit together before the writes start",
                 imported.renamed
             );
         }
-        let mut value = as_json(&store, imported.counts);
         value["renamed"] = imported.renamed.into();
         value["stored_events"] = events.into();
         value["stored_snapshots"] = snapshots.into();
@@ -314,20 +324,15 @@ impl Import {
 }
 
 /// Returns the store's files if `file` is the directory of a continuous backup, and else `file`.
-pub(super) async fn files_of(
-    store: &Store,
-    path: &Path,
-    file: File,
-) -> Result<Vec<(PathBuf, File)>, Failure> {
+async fn files_of(store: &Store, path: &Path, file: File) -> Result<Vec<(PathBuf, File)>, Failure> {
     if !file.metadata().is_ok_and(|file| file.is_dir()) {
         return Ok(vec![(path.to_owned(), file)]);
     }
-    let opened = store.backup().open_files(path).await;
-    opened.map_err(|error| unreadable(&error))
+    Ok(store.backup().open_files(path).await?)
 }
 
 /// Returns the failure for a file or a directory that cannot be used.
-pub(super) fn unreadable(error: &BackupError) -> Failure {
+fn unreadable(error: &BackupError) -> Failure {
     let advice = match error {
         BackupError::File {
             source: FormatError::OverLimit(_),
@@ -354,6 +359,9 @@ impl From<BackupError> for Failure {
                 "{error}; if the store was reset, restore that file; to export anyway and keep the \
                  file under another name, omit --fail-on-loss"
             )),
+            BackupError::Directory { .. } | BackupError::File { .. } | BackupError::NoFiles(_) => {
+                unreadable(&error)
+            }
             _ => Failure::remote(error),
         }
     }

@@ -1,20 +1,18 @@
 //! `beamlink events compare`.
 
-use std::collections::BTreeSet;
-use std::fs::File;
 use std::path::PathBuf;
 
-use beamlink::eventstore::{BackupError, FormatError, Store};
+use beamlink::eventstore::{Compared, Store};
 use beamlink::node::Visitor;
 use serde_json::json;
 
 use super::action::Action;
-use super::backup::{files_of, of};
+use super::backup::of;
 use super::line::timestamp;
-use super::restore;
+use super::restore::command;
+use crate::cli::foreign;
 use crate::cli::settings::Visit;
 use crate::cli::visit::{Answer, Failure};
-use crate::cli::{console, foreign};
 
 /// The most streams that the error names. `--json` has all.
 const NAMED: usize = 20;
@@ -31,63 +29,94 @@ pub(super) struct Compare {
 
 impl Action for Compare {
     async fn run(&self, store: Store, _: &Visitor, _: &Visit) -> Result<Answer, Failure> {
-        let (mut lacking, mut streams, mut unread) = (Vec::new(), BTreeSet::new(), Vec::new());
-        let (mut files, mut newest) = (0, None);
-        for given in &self.files {
-            let opened = match File::open(given) {
-                Ok(file) => files_of(&store, given, file)
-                    .await
-                    .map_err(|failure| failure.message),
-                Err(error) => Err(format!("{}: {}", given.display(), FormatError::Read(error))),
-            };
-            for (path, file) in opened
-                .map_err(|message| unread.push(message))
-                .unwrap_or_default()
-            {
-                let name = path.display();
-                files += 1;
-                match store.backup().compare(file).await {
-                    Ok(compared) => {
-                        let count = of(compared.missing, "record");
-                        lacking
-                            .extend((compared.missing > 0).then(|| format!("{count} of {name}")));
-                        streams.extend(compared.streams);
-                        newest = newest.max(compared.newest.filter(|_| given.is_dir()));
-                    }
-                    Err(BackupError::Format(error)) => unread.push(format!("{name}: {error}")),
-                    Err(error) => return Err(error.into()),
-                }
-            }
-        }
-        let (name, newest) = (store.name(), newest.map(timestamp));
-        let value = json!({"store": name, "files": files, "streams": streams, "newest": newest});
+        let compared = store.backup().compare_paths(&self.files).await?;
         // Show how new a backup is, because the store also has all events of one that has stopped.
+        let files = compared.files.iter();
+        let in_directories = files.filter(|file| !self.files.contains(&file.path));
+        let newest = in_directories.filter_map(|file| file.newest).max();
+        let newest = newest.map(timestamp);
+        let value = json!({
+            "store": store.name(),
+            "files": compared.files.len(),
+            "streams": compared.streams,
+            "newest": newest,
+            "overwritten": compared.overwritten,
+            "omitted_snapshots": compared.omitted_snapshots,
+            "gaps": compared.gaps,
+            "half_replaced": compared.half_replaced,
+        });
         let age = newest.map(|time| format!("the newest event of the backup is from {time}"));
-        if !lacking.is_empty() {
-            unread.iter().for_each(console::warning);
-            let mut named = Vec::from_iter(streams.iter().take(NAMED).cloned());
-            named
-                .extend((streams.len() > NAMED).then(|| format!("{} more", streams.len() - NAMED)));
-            let noun = if streams.len() == 1 {
-                "stream"
-            } else {
-                "streams"
-            };
-            let message = format!(
-                "{name} lacks {}, in the {noun} {}. `{}` stores them; after a split or with lone \
-                 nodes, repeat the import of your steps instead",
-                lacking.join(", and "),
-                named.join(", "),
-                restore::command(&self.files, &store, &self.flags),
-            );
-            let failure = Failure::remote(foreign::line(&message));
+        if !compared.is_intact() {
+            let failure = Failure::remote(foreign::line(&self.faults(&store, &compared)));
             return Ok(Answer::new(age.unwrap_or_default(), value).despite(failure));
         }
-        if !unread.is_empty() {
-            return Err(Failure::usage(unread.join("; ")));
-        }
-        let mut text = format!("{name} has all that is in {}", of(files, "file"));
+        let mut text = foreign::line(&self.success(&store, &compared)).to_string();
         text.extend(age.map(|age| format!("\n{age}")));
         Ok(Answer::new(text, value))
     }
+}
+
+impl Compare {
+    /// Says what the store has, and what only the files have although nothing is missing.
+    fn success(&self, store: &Store, compared: &Compared) -> String {
+        let (name, files) = (store.name(), of(compared.files.len() as u64, "file"));
+        match (compared.overwritten, compared.omitted_snapshots) {
+            (0, 0) => format!("{name} has all that is in {files}"),
+            (0, omitted) => format!(
+                "{name} has all events of {files}. A restore would leave out the {} that it lacks",
+                of(omitted, "snapshot")
+            ),
+            (overwritten, _) => format!(
+                "{name} was not erased, but has overwritten {overwritten} of the events in \
+                 {files}. `{} --keep-both` stores them in conflict streams",
+                command("import", &self.files, store, &self.flags)
+            ),
+        }
+    }
+
+    /// Says why the comparison has failed, and what to do.
+    fn faults(&self, store: &Store, compared: &Compared) -> String {
+        let (name, mut faults) = (store.name(), Vec::new());
+        if !compared.gaps.is_empty() {
+            faults.push(format!(
+                "{name} has a gap in {}. Keep the writes off, and see \"A stream with a gap\" in \
+                 docs/BACKUP.md",
+                named(&compared.gaps)
+            ));
+        }
+        if !compared.half_replaced.is_empty() {
+            faults.push(format!(
+                "{name} has a half-replaced history in {}. Keep the writes off, and see \"An \
+                 interrupted restore\" in docs/BACKUP.md",
+                named(&compared.half_replaced)
+            ));
+        }
+        if compared.missing > 0 {
+            let files = compared.files.iter().filter(|file| file.missing > 0);
+            let counts = files.map(|file| {
+                let count = of(file.missing, "record");
+                format!("{count} of {}", file.path.display())
+            });
+            let (counts, streams) = (Vec::from_iter(counts), named(&compared.streams));
+            let mut lack = format!("{name} lacks {}, in {streams}", counts.join(", and "));
+            // Name no restore beside another fault, because it would leave those streams out.
+            if faults.is_empty() {
+                lack += &format!(
+                    ". `{}` stores them; after a split or with lone nodes, repeat the import of \
+                     your steps instead",
+                    command("restore", &self.files, store, &self.flags)
+                );
+            }
+            faults.push(lack);
+        }
+        faults.join(". ")
+    }
+}
+
+/// Returns words such as "the streams a, b".
+fn named(streams: &[String]) -> String {
+    let mut names = Vec::from_iter(streams.iter().take(NAMED).cloned());
+    names.extend((streams.len() > NAMED).then(|| format!("{} more", streams.len() - NAMED)));
+    let plural = if streams.len() == 1 { "" } else { "s" };
+    format!("the stream{plural} {}", names.join(", "))
 }

@@ -62,12 +62,17 @@ enum Subcommand {
     /// Give an erased store its history back, from a continuous backup or exports
     ///
     /// It protects the nodes, waits until the writes have stopped, and gives each stream its
-    /// longest history. Other events go to STREAM.conflict-N. If histories differ, it prints its
-    /// plan and exits with 17, unless you add --replace. Run it again after an interruption.
-    Restore(Box<With<restore::Restore>>),
-    /// Check that the store has all events and snapshots of these exports or backups
+    /// longest history. Other events go to STREAM.conflict-N. Name all files in one command.
     ///
-    /// It changes nothing, and exits with 17 if one is missing.
+    /// If histories differ, or the store has events that no file has, it prints its plan and exits
+    /// with 17, unless you add --replace. After an interruption, keep the writes off until you have
+    /// repeated it with the same paths.
+    Restore(Box<With<restore::Restore>>),
+    /// Check that the store has the events and snapshots of these exports or backups
+    ///
+    /// It changes nothing. It exits with 17 if an event is missing, if a restore would bring back a
+    /// lost snapshot, or if a stream has a gap. It only counts the events that a continuous backup
+    /// has kept after the store has overwritten them.
     Compare(With<compare::Compare>),
 }
 

@@ -29,10 +29,18 @@ impl Progress {
         }
     }
 
-    /// Sets the verb of the next counts.
+    /// Erases the line, and sets the verb of the next counts.
     pub(super) fn begin(&self, verb: &'static str) {
+        self.erase();
         if let Ok(mut line) = self.line.lock() {
             line.verb = verb;
+        }
+    }
+
+    /// Erases the line, so that a message can take its place.
+    pub(super) fn erase(&self) {
+        if self.line.lock().is_ok_and(|line| line.shown.is_some()) {
+            let _ = stdio::stderr().write_all(ERASE_LINE.as_bytes());
         }
     }
 
@@ -51,8 +59,6 @@ impl Progress {
 
 impl Drop for Progress {
     fn drop(&mut self) {
-        if self.line.get_mut().is_ok_and(|line| line.shown.is_some()) {
-            let _ = stdio::stderr().write_all(ERASE_LINE.as_bytes());
-        }
+        self.erase();
     }
 }

@@ -10,7 +10,7 @@ use beamlink::node::Visitor;
 use beamlink_wire::shell::quoted;
 
 use super::action::Action;
-use super::backup::{unreadable, until_signal};
+use super::backup::until_signal;
 use super::plan;
 use super::progress::Progress;
 use crate::cli::exit::Exit;
@@ -18,15 +18,19 @@ use crate::cli::settings::{Events, SettingsError, Visit};
 use crate::cli::visit::{Answer, Failure};
 use crate::cli::{console, foreign};
 
-const CONTINUE: &str = "the restore may be incomplete; run the same command again";
+const CONTINUE: &str = "the restore may be incomplete; keep the writes off until you have run \
+    the same command again, with the same paths";
+/// A note that precedes the first write, because SIGKILL leaves no time for `CONTINUE`.
+const WRITING: &str = "writing to the store; if this is interrupted, keep the writes off until you \
+    have repeated it with the same paths";
 
 #[derive(clap::Args)]
 pub(super) struct Restore {
     /// The directory of `join --backup`, or files of `events export` or `join --backup`
     #[arg(value_name = "PATH", required = true)]
     paths: Vec<PathBuf>,
-    /// Carry out a plan in which stored events move to STREAM.conflict-N, or a saved history loses
-    /// the name of its stream
+    /// Carry out a plan in which stored events move to STREAM.conflict-N, a saved history loses
+    /// the name of its stream, or the store has events that no file has
     #[arg(long)]
     replace: bool,
     /// Do not wait for a second member of the store
@@ -60,7 +64,7 @@ impl Restore {
         ];
         let switches =
             String::from_iter(switches.map(|(is_set, flag)| if is_set { flag } else { "" }));
-        let command = command(&self.paths, store, &self.flags);
+        let command = command("restore", &self.paths, store, &self.flags);
         format!("{command}{switches} --replace")
     }
 
@@ -74,14 +78,17 @@ impl Restore {
         }
         match stage {
             RestoreStage::Comparing => progress.begin("compared"),
-            RestoreStage::Writing => progress.begin("restored"),
+            RestoreStage::Writing => {
+                progress.begin("restored");
+                console::note(WRITING);
+            }
             stage => console::note(foreign::line(&stage.to_string())),
         }
     }
 }
 
-/// Returns the command that restores `paths`. `flags` has a space before each word.
-pub(super) fn command(paths: &[PathBuf], store: &Store, flags: &str) -> String {
+/// Returns the command `events VERB` for `paths`. `flags` has a space before each word.
+pub(super) fn command(verb: &str, paths: &[PathBuf], store: &Store, flags: &str) -> String {
     let word = |path: &PathBuf| match path.to_string_lossy() {
         path if path.starts_with('-') => format!(" {}", quoted(&format!("./{path}"))),
         path => format!(" {}", quoted(&path)),
@@ -90,7 +97,7 @@ pub(super) fn command(paths: &[PathBuf], store: &Store, flags: &str) -> String {
         String::from_iter(paths.iter().map(word)),
         quoted(store.name()),
     );
-    format!("beamlink events restore{paths} --store {store}{flags}")
+    format!("beamlink events {verb}{paths} --store {store}{flags}")
 }
 
 impl Action for Restore {
@@ -146,6 +153,13 @@ impl Action for Restore {
         match &error {
             BackupError::NeedsReplace(planned) => {
                 let answer = plan::proposal(store.name(), planned, &self.with_replace(&store));
+                let error = match planned.conflicts.is_empty() {
+                    true => "nothing was restored, because the store has events that no file has",
+                    false => {
+                        "nothing was restored, because the store and the files have different \
+                         histories"
+                    }
+                };
                 if visit.json {
                     return Ok(answer.despite(Failure::remote(error)));
                 }
@@ -153,14 +167,11 @@ impl Action for Restore {
                 console::error(error);
                 Ok(answer.with_status(Exit::Remote))
             }
-            BackupError::Gap(done) => {
+            BackupError::Gap(done) | BackupError::HalfReplaced(done) => {
                 Ok(plan::result(store.name(), done).despite(Failure::remote(error)))
             }
             BackupError::NotReady { .. } => Err(Failure::new(Exit::Timeout, error)),
-            BackupError::Directory { .. } | BackupError::File { .. } | BackupError::NoFiles(_) => {
-                Err(unreadable(&error))
-            }
-            BackupError::Store(_) => {
+            BackupError::Store(_) | BackupError::Reset(_) | BackupError::Format(_) => {
                 let failure = Failure::from(error);
                 Err(Failure::new(
                     failure.exit,

@@ -46,7 +46,7 @@ mod unexamined;
 #[cfg(any(test, debug_assertions))]
 mod variations;
 
-use self::exesdb::{cluster_monitor, faults, precautions, stores, swarm, version};
+use self::exesdb::{cluster_monitor, faults, precautions, stores, stream_gaps, swarm, version};
 use super::code::{Code, Section};
 use super::finding::{Finding, ranked};
 use super::survey::Survey;
@@ -187,6 +187,7 @@ fn all(survey: &Survey) -> Vec<Finding> {
     found.extend(connections::findings(survey));
     found.extend(mnesia::findings(nodes, &survey.services));
     found.extend(stores::of_survey(survey));
+    found.extend(stream_gaps::findings(&survey.services));
     found.extend(swarm::findings(nodes, &survey.services));
     found.extend(cluster_monitor::finding(nodes, &survey.services));
     found.extend(libraries::findings(survey));

@@ -92,6 +92,7 @@ pub(crate) enum Topic {
     Libraries,
     Tls,
     Swarm,
+    Streams,
     Discovery,
 }
 
@@ -111,6 +112,7 @@ impl fmt::Display for Topic {
             Topic::Libraries => "its libraries",
             Topic::Tls => "its TLS options",
             Topic::Swarm => "Swarm",
+            Topic::Streams => "the versions in its streams",
             Topic::Discovery => "its strategies for discovery",
         })
     }

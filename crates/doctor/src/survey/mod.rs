@@ -44,7 +44,7 @@ mod visit;
 mod visits;
 mod wishes;
 
-use exesdb::{first_events, gateway, logs, losses, stores, swarm, workers};
+use exesdb::{first_events, gateway, logs, losses, stores, stream_gaps, swarm, workers};
 
 pub use cluster::{Refused, Survey};
 pub use connected::{ConnectedPeers, PeerAnswers};

@@ -22,6 +22,7 @@ use crate::NodeName;
 use crate::cluster::exesdb::Replicas;
 use crate::cluster::exesdb::store::logs::LogWatch;
 use crate::cluster::exesdb::store::workers::WorkerWatch;
+use crate::term::Term;
 
 /// The state of the distributed services on a node, such as Mnesia and ExESDB. A field is empty if
 /// the node did not report it.
@@ -44,6 +45,9 @@ pub struct Services {
     pub(crate) first_events: Holdings,
     /// The stores that the node remembers, if it is a guest.
     pub(crate) known_stores: Vec<KnownStore>,
+    /// The streams of each store that lack a version before their last one. Only a visit asks for
+    /// them, and only one replica of each side.
+    pub(crate) streams_with_gap: BTreeMap<String, Vec<Term>>,
     /// Swarm, if it runs there.
     pub(crate) swarm: Known<Option<Swarm>>,
     /// The gateway of ExESDB, if it runs there.
@@ -77,6 +81,7 @@ impl Default for Services {
             workers: Ok(WorkerWatch::default()),
             first_events: Holdings::new(),
             known_stores: Vec::new(),
+            streams_with_gap: BTreeMap::new(),
             swarm: Ok(None),
             gateway: Ok(None),
             libraries: Ok(Libraries::default()),

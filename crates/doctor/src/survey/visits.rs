@@ -70,7 +70,7 @@ pub(crate) struct Scope {
     pub(crate) follows: bool,
     /// Whether to ask for stores.
     pub(crate) stores: bool,
-    /// Whether to ask the guests for the stores that have lost events.
+    /// Whether to look for lost events: to ask the guests, and to check the streams for gaps.
     pub(crate) losses: bool,
     /// Whether to ask each node about the others: which nodes its discovery strategies dial, which
     /// cookie it uses for each, and whether it can reach them.
@@ -203,6 +203,12 @@ impl Visits {
             Some((peer, &mut visit.examined.stores, &mut visit.services))
         });
         confirm_disagreement(answered.collect()).await;
+        if visits.scope.losses {
+            let answered = visits.done.values_mut().filter_map(|visit| {
+                Some((Peer::visited(visit.visitor.as_ref()?), &mut visit.services))
+            });
+            super::stream_gaps::ask(answered.collect()).await;
+        }
         let names = |nodes: &[(NodeName, _)]| Vec::from_iter(nodes.iter().map(|it| it.0.clone()));
         survey.named = names(&visits.scope.nodes);
         visits.ask_for_libraries(&survey.named).await;

@@ -51,8 +51,8 @@ pub use backup::format::{Encoder, Reader, Record};
 #[doc(hidden)]
 pub use backup::input::Index;
 pub use backup::{
-    Backup, BackupDirectory, BackupError, BackupStatus, Compared, Counts, FormatError, History,
-    Imported, Kept, RestorePlan, RestoreStage, Saved, StreamConflict,
+    Backup, BackupDirectory, BackupError, BackupStatus, Compared, ComparedFile, Counts, Exclusion,
+    FormatError, History, Imported, Kept, RestorePlan, RestoreStage, Saved, StreamConflict,
 };
 pub use error::{AppendError, PayloadError, StoreError};
 pub use event::{Event, NewEvent, Payload};

@@ -12,5 +12,6 @@ mod rescue;
 mod restarts;
 mod stalls;
 pub(super) mod stores;
+pub(super) mod stream_gaps;
 pub(super) mod swarm;
 pub(super) mod version;

@@ -134,8 +134,8 @@ impl Tally {
 /// Returns the versions of the events of `history` that `family` lacks, in ascending order. `own`
 /// is the stream of `family` that has the name of the history.
 ///
-/// An event that the history has twice must be there twice. An append with two equal events can
-/// give both the same time.
+/// If the history has an event twice, the family must have it twice, too. One append can store two
+/// events that are equal, even in their times.
 pub(super) fn lacking<'a>(
     history: &[u64],
     own: &[u64],

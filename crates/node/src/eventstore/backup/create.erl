@@ -21,18 +21,10 @@ Compare = fun(Records) ->
     [{case Got of {ok, _} -> differs; {error, {khepri, node_not_found, _}} -> missing end, Record}
      || {Got, {_, _, Value} = Record} <- lists:zip(Found, Records), Got =/= {ok, Value}]
 end,
-%% Adds the condition that an event is the next one of its stream, so that it fills no gap.
-AtEnd = fun
-    ({{_, [streams, Stream, Digits]} = Place, [streams, _ | Rest], Value})
-      when Digits =/= <<"000000">> ->
-        HasLength = {if_all, [Stream, {if_child_list_length, binary_to_integer(Digits)}]},
-        {Place, [streams, HasLength | Rest], Value};
-    (Record) -> Record
-end,
 All = lists:zip3(lists:zip(lists:seq(0, length(Paths) - 1), Paths), Patterns, Values),
 %% Ask first whether any record exists. Usually none does, and then only compiled code runs for
 %% each record. If the first of a stream's events here is absent, so are the later ones, unless the
-%% stream has a gap. `Patterns` then refuse the write, because they check each stream's length once.
+%% stream has a gap. `Patterns` then refuse the write, because they check the stream's length.
 {Skipped, New} =
     case lists:member(true, Run(fun lists:map/2, [fun khepri_tx:exists/1, Firsts], ro)) of
         false -> {[], All};
@@ -45,7 +37,7 @@ All = lists:zip3(lists:zip(lists:seq(0, length(Paths) - 1), Paths), Patterns, Va
                 Why =:= differs orelse lists:member(Name, Streams)
             end,
             {Differing, Missing} = lists:partition(IsSkipped, Unlike),
-            {Differing, [AtEnd(Record) || {_, Record} <- Missing]}
+            {Differing, [Record || {_, Record} <- Missing]}
     end,
 {_, NewPatterns, NewValues} = lists:unzip3(New),
 Puts = [fun khepri_tx:put/2, NewPatterns, NewValues],

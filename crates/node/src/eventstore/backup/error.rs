@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::format::{Counts, FormatError};
+use super::gaps;
 use super::loss::Kept;
 use super::report::RestorePlan;
 use crate::NodeName;
@@ -66,17 +67,15 @@ pub enum BackupError {
         /// The node of the replica.
         node: NodeName,
     },
-    /// A record that the store had is gone or has changed, or an export has met a gap in a stream.
-    /// The string names the record.
+    /// A record that the store had is gone or has changed. The string names the record.
     #[error(
         "{0} is missing from the store or has changed, probably because the store was reset in \
-         the meantime; run `beamlink doctor`, then try again. If the same event is missing again, \
-         its stream has a gap: see \"A stream with a gap\" in docs/BACKUP.md"
+         the meantime; run `beamlink doctor`, then try again"
     )]
     Reset(String),
     /// Some events or snapshots in the export differ from those that the store has at the same
-    /// versions. The import skipped these snapshots, and each such stream from its first difference
-    /// on. It stored everything else.
+    /// versions, or the store or the export has a gap before them. The import skipped these
+    /// snapshots, and each such stream from its first difference on. It stored everything else.
     #[error(
         "the store differs from the export in {count} of its streams and snapshots, first in \
          {first}; these are not overwritten or continued, and all others are imported"
@@ -96,14 +95,19 @@ pub enum BackupError {
         /// A human-readable description of the last reason to wait.
         reason: String,
     },
-    /// A restore has changed no record, because a history would lose the name of its stream. Check
-    /// this plan, and repeat the restore with [`Backup::replace`](super::Backup::replace).
-    #[error("nothing was restored, because the store and the files have different histories")]
+    /// A restore has changed no record, because a history would lose the name of its stream, or the
+    /// store has events that no file has. Check this plan, and repeat the restore with
+    /// [`Backup::replace`](super::Backup::replace).
+    #[error(
+        "nothing was restored, because {}; check the plan, and repeat the restore with \
+         `replace(true)`",
+        doubt(.0)
+    )]
     NeedsReplace(Box<RestorePlan>),
     /// The store still lacks saved records, because it has changed meanwhile. Nothing is lost.
     #[error(
         "the store still lacks {left} of the saved records, because it was written or reset \
-         meanwhile; stop all writes, and run the same command again"
+         meanwhile; stop all writes, and keep them off until you have repeated the same command"
     )]
     #[non_exhaustive]
     Unfinished {
@@ -112,14 +116,31 @@ pub enum BackupError {
         /// What was planned. Any part of it may have been done.
         plan: Box<RestorePlan>,
     },
-    /// A restore has done all that this plan says, but has left out the streams in its
+    /// A restore or an import has done all that this plan says, but has left out the streams in its
     /// [`gaps`](RestorePlan::gaps).
-    #[error(
-        "streams with a gap were not restored: {:?}. Stop writing to them, because ExESDB would \
-         overwrite their events, and see \"A stream with a gap\" in docs/BACKUP.md",
-        .0.gaps
-    )]
+    #[error("streams with a gap were not restored: {:?}. {}", .0.gaps, gaps::ADVICE)]
     Gap(Box<RestorePlan>),
+    /// A restore or an import has done all that this plan says, but has left out its
+    /// [`half_replaced`](RestorePlan::half_replaced) streams.
+    #[error(
+        "streams that an interrupted restore has half replaced were not restored: {:?}. Keep the \
+         writes off, and see \"An interrupted restore\" in docs/BACKUP.md",
+        .0.half_replaced
+    )]
+    HalfReplaced(Box<RestorePlan>),
+    /// A restore or a comparison was given no path.
+    #[error("no path was given; name an export, or the directory of a continuous backup")]
+    NoPaths,
+    /// A setting of the [`Backup`](super::Backup) is not at its default, and the operation would
+    /// ignore it. Nothing was done.
+    #[error("`{operation}` would ignore the setting `{setting}`; remove that setting")]
+    #[non_exhaustive]
+    UnusedSetting {
+        /// The name of the method that has failed.
+        operation: &'static str,
+        /// The name of the method that has changed the setting.
+        setting: &'static str,
+    },
     /// A directory or a file of a continuous backup cannot be read or written.
     #[error("cannot use {}: {source}", .path.display())]
     Directory {
@@ -151,6 +172,20 @@ impl BackupError {
             path: path.to_owned(),
             source,
         }
+    }
+}
+
+/// Says why `plan` needs the caller's consent.
+fn doubt(plan: &RestorePlan) -> String {
+    const NAMED: usize = 10;
+    let mut streams = Vec::from_iter(plan.conflicts.iter().map(|conflict| &conflict.stream));
+    streams.dedup();
+    let others = streams.split_off(NAMED.min(streams.len())).len();
+    let histories = format!("the store and the files have different histories of {streams:?}");
+    match (streams.len(), others) {
+        (0, _) => "the store has events that no file has".to_owned(),
+        (_, 0) => histories,
+        (_, others) => format!("{histories} and {others} more"),
     }
 }
 

@@ -195,8 +195,11 @@ pub(super) fn integer(number: u64) -> Term {
     Term::integer(number.into())
 }
 
-fn count(counts: &mut Counts, key: &Key) {
-    counts.streams += u64::from(key.source.is_none() && key.version == 0);
+/// Counts the record at `key`, which follows the one at `previous`.
+fn count(counts: &mut Counts, previous: &mut Option<Key>, key: &Key) {
+    let previous = previous.replace(key.clone());
+    let is_first = previous.is_none_or(|previous| previous.stream != key.stream);
+    counts.streams += u64::from(key.source.is_none() && is_first);
     counts.events += u64::from(key.source.is_none());
     counts.snapshots += u64::from(key.source.is_some());
 }
@@ -206,6 +209,7 @@ fn count(counts: &mut Counts, key: &Key) {
 pub struct Encoder {
     bytes: Vec<u8>,
     crc: Crc,
+    previous: Option<Key>,
     pub counts: Counts,
 }
 
@@ -224,13 +228,14 @@ impl Encoder {
         Encoder {
             bytes: [SIGNATURE, &version.to_be_bytes()].concat(),
             crc: Crc::new(),
+            previous: None,
             counts: Counts::default(),
         }
     }
 
     pub fn add(&mut self, record: &Record) -> Result<(), FormatError> {
         self.frame(&record.encode()?);
-        count(&mut self.counts, &record.key);
+        count(&mut self.counts, &mut self.previous, &record.key);
         Ok(())
     }
 
@@ -331,13 +336,10 @@ impl<R: Read> Reader<R> {
         let record = Record::from_term(&term).ok_or_else(|| {
             damaged("it is not an event, a snapshot, or an end record with the right counts")
         })?;
-        let (key, previous) = (&record.key, self.previous.as_ref());
-        let is_first = key.source.is_some() || key.version == 0;
-        if !previous.map_or(is_first, |it| key.continues(it) || is_first && key > it) {
+        if self.previous.as_ref() >= Some(&record.key) {
             return Err(damaged("the record is out of order"));
         }
-        count(&mut self.counts, key);
-        self.previous = Some(key.clone());
+        count(&mut self.counts, &mut self.previous, &record.key);
         Ok(Some(record))
     }
 
@@ -361,6 +363,7 @@ impl<R: Read> Reader<R> {
         Encoder {
             bytes: Vec::new(),
             crc,
+            previous: None,
             counts: self.counts,
         }
     }

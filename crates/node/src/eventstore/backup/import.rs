@@ -13,7 +13,8 @@ use crate::eventstore::store::Store;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Imported {
-    /// The number of streams, events and snapshots in the export. The store now has all of them.
+    /// The number of streams, events and snapshots in the export. The store now has all of them,
+    /// except `omitted_snapshots`.
     pub counts: Counts,
     /// The number of events that this import has stored. The others were already in the store.
     pub stored_events: u64,
@@ -22,9 +23,11 @@ pub struct Imported {
     /// Whether `stored_events` and `stored_snapshots` may be too low. When a request is retried,
     /// for example after a timeout, records from its first attempt look as if they existed before.
     pub stored_is_lower_bound: bool,
-    /// The number of streams that have events [under another name](super::Backup::keep_both), plus
-    /// the number of snapshots that have another name although their stream has kept its own.
+    /// The number of streams that have events [under another name](super::Backup::keep_both).
     pub renamed: u64,
+    /// The number of snapshots that [`keep_both`](super::Backup::keep_both) has left out, because
+    /// they may describe another history, or the store has others in their places.
+    pub omitted_snapshots: u64,
 }
 
 /// Imports the records of `input` that the store lacks.
@@ -45,8 +48,8 @@ pub(super) async fn import(
         let known = writer.obstacles.len();
         writer.write(store, batch).await?;
         let mut new = writer.obstacles[known..].iter();
-        // An event does not fit the end of its stream if the store was reset, or if the stream has
-        // a gap. Stop in the first case. The second one counts as a conflict.
+        // An event does not fit the end of its stream if the store was reset, or if the store or
+        // the export has a gap there. Stop in the first case. The second one counts as a conflict.
         if new.any(|(_, obstacle)| *obstacle == Obstacle::Missing)
             && let Some(first) = &writer.first
         {
@@ -69,7 +72,7 @@ pub(super) async fn import(
         stored_events: writer.events,
         stored_snapshots: writer.snapshots,
         stored_is_lower_bound: writer.is_lower_bound,
-        renamed: 0,
+        ..Imported::default()
     })
 }
 

@@ -6,6 +6,7 @@ mod continuous;
 mod error;
 mod export;
 pub(super) mod format;
+mod gaps;
 mod import;
 pub(super) mod input;
 mod loss;
@@ -33,7 +34,9 @@ pub use error::BackupError;
 pub use format::{Counts, FormatError};
 pub use import::Imported;
 pub use loss::Kept;
-pub use report::{Compared, History, RestorePlan, RestoreStage, StreamConflict};
+pub use report::{
+    Compared, ComparedFile, Exclusion, History, RestorePlan, RestoreStage, StreamConflict,
+};
 
 use super::error::StoreError;
 use super::sides::OtherSide;
@@ -44,6 +47,9 @@ use input::{Input, read_blocking};
 use requests::Records as _;
 use restore::{SavedFile, Wait};
 use target::Target;
+
+/// The default of [`Backup::wait`].
+const WAIT: Duration = Duration::from_secs(120);
 
 impl Store {
     /// Prepares an export, an import, a restore or a continuous backup of all streams and
@@ -57,12 +63,13 @@ impl Store {
             allow_incomplete: false,
             keep_both: false,
             wait: Wait {
-                limit: Duration::from_secs(120),
+                limit: WAIT,
                 protects: true,
                 is_alone: false,
             },
             progress: Box::new(|_, _| {}),
             stage: None,
+            warning: Box::new(|message| crate::log!(warn, "{message}")),
         }
     }
 }
@@ -114,6 +121,9 @@ struct LogIndexes {
 /// Exports or imports the events and snapshots of a store, exactly as they are stored. The time
 /// limit of the [`Store`] applies to each request, not to the whole operation.
 ///
+/// An operation fails with [`BackupError::UnusedSetting`] if it would ignore a setting that is not
+/// at its default. That does not apply to callbacks, or to [`Backup::follow`].
+///
 /// ```no_run
 /// # use beamlink::eventstore::Store;
 /// # async fn example(old: Store, new: Store) -> Result<(), Box<dyn std::error::Error>> {
@@ -137,6 +147,7 @@ pub struct Backup<'a> {
     wait: Wait,
     progress: Box<dyn Fn(u64, Option<u64>) + Send + Sync + 'a>,
     stage: Option<Box<dyn Fn(RestoreStage) + Send + Sync + 'a>>,
+    warning: Box<dyn Fn(&str) + Send + Sync + 'a>,
 }
 
 impl<'a> Backup<'a> {
@@ -144,7 +155,8 @@ impl<'a> Backup<'a> {
     /// export is complete. The old file is [kept](Kept) under another name unless it is empty, or
     /// is an intact export whose events are all in the new one.
     ///
-    /// It also lets [`Backup::restore`] move a history to a conflict stream.
+    /// It also lets [`Backup::restore`] move a history to a conflict stream, and write to a store
+    /// that has events which no file has.
     pub fn replace(self, replace: bool) -> Backup<'a> {
         Backup { replace, ..self }
     }
@@ -161,7 +173,6 @@ impl<'a> Backup<'a> {
 
     /// Exports the replica on `node` instead of the leader's. This works on any side of a split
     /// store, and even without a leader. The replica of a follower may lack the newest events.
-    /// Imports ignore this setting.
     ///
     /// ```no_run
     /// # use beamlink::eventstore::{BackupError, Store};
@@ -201,24 +212,57 @@ impl<'a> Backup<'a> {
     ///
     /// The stream stays as it is. Each saved event that is neither there nor in one of its conflict
     /// streams is appended to `STREAM.conflict-N`, with a new number. That includes the events
-    /// which a continuous backup has kept after they were overwritten. The input must be a regular
-    /// file.
+    /// which a continuous backup has kept after they were overwritten, and those after a gap. It
+    /// leaves out the snapshots of such streams. The input must be a regular file.
+    ///
+    /// The import fails at its end with [`BackupError::Gap`] or [`BackupError::HalfReplaced`] if it
+    /// had to leave out a stream.
     pub fn keep_both(self, keep_both: bool) -> Backup<'a> {
         Backup { keep_both, ..self }
     }
 
-    /// Returns the store from which an export reads.
-    fn source(&self) -> Result<Store, StoreError> {
-        let sides = self.store.last_health().sides;
-        match self.replica.clone() {
-            Some(node) if !sides.iter().any(|side| side.nodes.contains(&node)) => {
-                Err(StoreError::failed(&node, "it does not run the store"))
-            }
-            replica => Ok(Store {
-                replica,
-                ..self.store.clone()
-            }),
+    /// Fails if a setting is neither among those that `operation` uses, nor at its default.
+    fn check_settings(&self, operation: &'static str, used: &[&str]) -> Result<(), BackupError> {
+        let settings = [
+            ("replace", self.replace),
+            ("fail_on_loss", self.fail_on_loss),
+            ("replica_of", self.replica.is_some()),
+            ("allow_incomplete", self.allow_incomplete),
+            ("keep_both", self.keep_both),
+            ("wait", self.wait.limit != WAIT),
+            ("alone", self.wait.is_alone),
+            ("protect_exesdb", !self.wait.protects),
+        ];
+        let mut settings = settings.into_iter();
+        match settings.find(|(name, is_set)| *is_set && !used.contains(name)) {
+            Some((setting, _)) => Err(BackupError::UnusedSetting { operation, setting }),
+            None => Ok(()),
         }
+    }
+
+    /// Writes the export of the leader, or of the chosen replica.
+    async fn write<W: Write + Send + 'static>(
+        &self,
+        output: W,
+    ) -> Result<(W, Counts), BackupError> {
+        let sides = self.store.last_health().sides;
+        let runs_store = |node: &&NodeName| sides.iter().any(|side| side.nodes.contains(node));
+        if let Some(node) = self.replica.as_ref().filter(|node| !runs_store(node)) {
+            return Err(StoreError::failed(node, "it does not run the store").into());
+        }
+        let source = Store {
+            replica: self.replica.clone(),
+            ..self.store.clone()
+        };
+        let check = || source.shared.locator.check_exporting();
+        export::export(&source, check, output, &self.progress, &self.warning).await
+    }
+
+    /// Calls `report` with a human-readable message if an export finds a stream with a gap. By
+    /// default, that is logged.
+    pub fn on_warning(self, report: impl Fn(&str) + Send + Sync + 'a) -> Backup<'a> {
+        let warning = Box::new(report);
+        Backup { warning, ..self }
     }
 
     /// Calls `report` from time to time, with the number of events and snapshots that are done,
@@ -228,7 +272,8 @@ impl<'a> Backup<'a> {
         Backup { progress, ..self }
     }
 
-    /// Writes the events and snapshots that the store has now to `output`, which may block.
+    /// Writes the events and snapshots that the store has now to `output`, which may block. It
+    /// [warns](Backup::on_warning) of each stream that has a gap, and exports all its events.
     ///
     /// # Errors
     /// Fails if no leader answers in time, if the store is reset during the export, or if writing
@@ -241,8 +286,9 @@ impl<'a> Backup<'a> {
     /// [`BackupError::Unapplied`], also after it has written the export, if the chosen replica has
     /// no leader and has not applied its whole log.
     pub async fn export(self, output: impl Write + Send + 'static) -> Result<Counts, BackupError> {
-        let (source, unapplied) = (self.source()?, self.unapplied().await);
-        let (_, counts) = export::export(&source, output, &self.progress).await?;
+        self.check_settings("export", &["replica_of", "allow_incomplete"])?;
+        let unapplied = self.unapplied().await;
+        let (_, counts) = self.write(output).await?;
         let saved = Saved { counts, kept: None }.unless_unapplied(unapplied)?;
         Ok(saved.unless(self.other_side().await)?.counts)
     }
@@ -293,9 +339,11 @@ impl<'a> Backup<'a> {
     /// # Errors
     /// Fails as [`Backup::export`] does, and with [`BackupError::Exists`] or [`BackupError::Loss`].
     pub async fn save(self, path: impl AsRef<Path>) -> Result<Saved, BackupError> {
+        let used = ["replace", "fail_on_loss", "replica_of", "allow_incomplete"];
+        self.check_settings("save", &used)?;
         let (target, file) = Target::create(path.as_ref(), self.replace)?;
-        let (source, unapplied) = (self.source()?, self.unapplied().await);
-        let (file, counts) = export::export(&source, file, &self.progress).await?;
+        let unapplied = self.unapplied().await;
+        let (file, counts) = self.write(file).await?;
         let synced = spawn_blocking(move || file.sync_all()).await;
         let synced = synced.map_err(io::Error::from).flatten();
         synced.map_err(BackupError::Write)?;
@@ -353,6 +401,7 @@ impl<'a> Backup<'a> {
         self,
         path: impl AsRef<Path>,
     ) -> Result<Vec<(PathBuf, File)>, BackupError> {
+        self.check_settings("open_files", &[])?;
         let (path, store) = (path.as_ref().to_owned(), self.store.name().to_owned());
         let limit = self.store.limit();
         read_blocking(move || continuous::open_files(&path, &store, limit)).await
@@ -363,7 +412,8 @@ impl<'a> Backup<'a> {
     ///
     /// It checks the files, [protects](Backup::protect_exesdb) the nodes, and [waits](Backup::wait)
     /// for the store. The longest history of each stream then gets its name, and each other event
-    /// goes to `STREAM.conflict-N`. After an error or a cancellation, run it again.
+    /// goes to `STREAM.conflict-N`. After an error or a cancellation, keep the writes off until you
+    /// have repeated it with the same paths, because a stream can be half replaced.
     ///
     /// ```no_run
     /// # use beamlink::eventstore::{BackupError, Store};
@@ -382,17 +432,16 @@ impl<'a> Backup<'a> {
     ///
     /// # Errors
     /// Changes no record if it fails with [`BackupError::File`], [`BackupError::Directory`],
-    /// [`BackupError::NoFiles`], [`BackupError::NotReady`] or [`BackupError::NeedsReplace`]. Fails
-    /// with [`BackupError::Unfinished`] if the store has changed meanwhile, with
-    /// [`BackupError::Gap`] if it had to leave out a stream, and with [`BackupError::Store`] if no
-    /// leader answers in time.
+    /// [`BackupError::NoFiles`], [`BackupError::NoPaths`], [`BackupError::NotReady`] or
+    /// [`BackupError::NeedsReplace`]. Fails with [`BackupError::Unfinished`] if the store has
+    /// changed meanwhile, with [`BackupError::Gap`] or [`BackupError::HalfReplaced`] if it had to
+    /// leave out a stream, and with [`BackupError::Store`] if no leader answers in time.
     pub async fn restore(
         self,
         paths: impl IntoIterator<Item: AsRef<Path>>,
     ) -> Result<RestorePlan, BackupError> {
-        let paths = Vec::from_iter(paths.into_iter().map(|path| path.as_ref().to_owned()));
-        let (name, limit) = (self.store.name().to_owned(), self.store.limit());
-        let files = read_blocking(move || restore::read_files(&paths, &name, limit)).await?;
+        self.check_settings("restore", &["replace", "wait", "alone", "protect_exesdb"])?;
+        let files = self.read_files(paths).await?;
         let report = |stage| match (&self.stage, stage) {
             (Some(report), stage) => report(stage),
             (None, stage @ RestoreStage::Protected(_)) => crate::log!(warn, "{stage}"),
@@ -400,6 +449,15 @@ impl<'a> Backup<'a> {
         };
         Box::pin(self.wait.run(self.store, &report)).await?;
         restore::restore(self.store, files, self.replace, report, &self.progress).await
+    }
+
+    async fn read_files(
+        &self,
+        paths: impl IntoIterator<Item: AsRef<Path>>,
+    ) -> Result<Vec<SavedFile>, BackupError> {
+        let paths = Vec::from_iter(paths.into_iter().map(|path| path.as_ref().to_owned()));
+        let (name, limit) = (self.store.name().to_owned(), self.store.limit());
+        read_blocking(move || restore::read_files(&paths, &name, limit)).await
     }
 
     /// Sets how long [`Backup::restore`] waits until the store has one writable side, no node is
@@ -443,6 +501,7 @@ impl<'a> Backup<'a> {
     /// from those in the export. Also fails if no leader answers in time, or if the store is reset
     /// during the import.
     pub async fn import(self, input: impl Read + Send + 'static) -> Result<Imported, BackupError> {
+        self.check_settings("import", &[])?;
         let progress = |done| (self.progress)(done, None);
         import::import(self.store, input, progress).await
     }
@@ -454,6 +513,7 @@ impl<'a> Backup<'a> {
     /// # Errors
     /// Fails as [`Backup::import`] does, but stores nothing of a regular file that is not intact.
     pub async fn import_file(self, file: File) -> Result<Imported, BackupError> {
+        self.check_settings("import_file", &["keep_both"])?;
         if !file.metadata().map_err(FormatError::Read)?.is_file() {
             return self.import(file).await;
         }
@@ -471,8 +531,9 @@ impl<'a> Backup<'a> {
         import::import(self.store, input.read()?, progress).await
     }
 
-    /// Returns what the store lacks of a regular file. It changes nothing. A record counts as
-    /// present if it is in its own stream, or in a [conflict stream](Backup::keep_both) of that.
+    /// Returns what the store lacks of a regular file. It changes nothing. An event counts as
+    /// present if it is in its own stream, or in a [conflict stream](Backup::keep_both) of that. A
+    /// snapshot is missing only if a restore would create it from an export.
     ///
     /// ```no_run
     /// # use beamlink::eventstore::Store;
@@ -487,9 +548,36 @@ impl<'a> Backup<'a> {
     /// Fails if the file is neither a complete export nor an intact file of a continuous backup, or
     /// if no leader answers in time.
     pub async fn compare(self, file: File) -> Result<Compared, BackupError> {
+        self.check_settings("compare", &[])?;
         let limit = self.store.limit();
         let file = read_blocking(move || SavedFile::read(PathBuf::new(), file, limit)).await?;
-        restore::compare(self.store, file, &self.progress).await
+        restore::compare(self.store, vec![file], &self.progress).await
+    }
+
+    /// Compares the store with all `paths` together, as `beamlink events compare` does. They are
+    /// those of [`Backup::restore`], and the result [is intact](Compared::is_intact) after that has
+    /// succeeded. Unlike [`Backup::compare`], it also misses the snapshots of a continuous backup's
+    /// file that has the mark of a loss.
+    ///
+    /// ```no_run
+    /// # use beamlink::eventstore::{BackupError, Store};
+    /// # async fn example(store: Store) -> Result<(), BackupError> {
+    /// let compared = store.backup().compare_paths(["/var/backups/ex_esdb"]).await?;
+    /// println!("the writes may start: {}", compared.is_intact());
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// Fails with [`BackupError::File`], [`BackupError::Directory`], [`BackupError::NoFiles`] or
+    /// [`BackupError::NoPaths`], or if no leader answers in time.
+    pub async fn compare_paths(
+        self,
+        paths: impl IntoIterator<Item: AsRef<Path>>,
+    ) -> Result<Compared, BackupError> {
+        self.check_settings("compare_paths", &[])?;
+        let files = self.read_files(paths).await?;
+        restore::compare(self.store, files, &self.progress).await
     }
 
     /// Returns only the number of records that [`Backup::compare`] misses.

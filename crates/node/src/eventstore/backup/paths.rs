@@ -97,15 +97,13 @@ pub(super) fn firsts(records: &[Record]) -> impl Iterator<Item = Term> {
 /// of its stream, and only after the record before it in `records`, if that is its predecessor.
 fn creation(records: &[Record], index: usize) -> Vec<Term> {
     let key = &records[index].key;
-    let before = predecessor(records, index);
-    // Check the length of the stream only once for each run of events, which finds a gap. A run
-    // that begins with version 0 is checked at version 1, because version 0 creates the stream.
-    let is_later = key.source.is_none() && key.version > 0;
-    let needs_length = is_later && (before.is_none() || key.version == 1);
-    let on_stream = Vec::from_iter(needs_length.then(|| has_length(key.version)));
-    let is_absent = Term::tuple([Term::atom("if_node_exists"), false.into()]);
-    let mut parts = parts(key, on_stream, vec![is_absent]);
-    if let Some(before) = before {
+    let is_absent = || Term::tuple([Term::atom("if_node_exists"), false.into()]);
+    let on_stream = key.source.is_none().then(|| match key.version {
+        0 => is_absent(),
+        version => has_length(version),
+    });
+    let mut parts = parts(key, Vec::from_iter(on_stream), vec![is_absent()]);
+    if let Some(before) = predecessor(records, index) {
         let visit = [entry(&before.key, vec![has_event(&before.value)]), PARENT];
         parts.splice(2..2, visit);
     }
@@ -158,32 +156,4 @@ pub(super) fn replacement(copies: &[Record], swaps: &[Swap], length: u64) -> Vec
         paths.push([&stream[..], &after_first, &[old(swap)]].concat());
     }
     paths.into_iter().map(Term::list).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Without that check, an import would fill the gap before another history's event.
-    #[test]
-    fn the_length_of_a_stream_is_checked_once_in_each_run() {
-        let checked = |versions: std::ops::Range<u64>| {
-            let record = |version| Record {
-                key: Key::event(&Term::from("a"), version),
-                value: Term::Int(0),
-            };
-            let records = Vec::from_iter(versions.clone().map(record));
-            let has_check = |(index, version): &(usize, u64)| {
-                creation(&records, *index)[1] == all(Term::from("a"), vec![has_length(*version)])
-            };
-            Vec::from_iter(
-                versions
-                    .enumerate()
-                    .filter(has_check)
-                    .map(|(_, version)| version),
-            )
-        };
-        assert_eq!(checked(0..4), [1]);
-        assert_eq!(checked(5..9), [5]);
-    }
 }

@@ -20,10 +20,21 @@ pub struct RestorePlan {
     pub set_aside_events: u64,
     /// The number of stored events that leave their streams for conflict streams.
     pub moved_events: u64,
-    /// The number of saved snapshots that are stored, under any name.
+    /// The number of streams that the store does not have yet, apart from conflict streams.
+    pub new_streams: u64,
+    /// The number of stored streams that keep all their events, and get further ones.
+    pub extended_streams: u64,
+    /// The number of stored events that no file has. If there is one, the files may be those of
+    /// another store, so the restore needs [`Backup::replace`](crate::eventstore::Backup::replace).
+    pub unsaved_events: u64,
+    /// The number of saved snapshots that are stored.
     pub restored_snapshots: u64,
-    /// The number of stored snapshots that follow their events to a conflict stream.
-    pub moved_snapshots: u64,
+    /// The number of saved snapshots that are left out, because they may describe another history,
+    /// or the store has others in their places.
+    pub omitted_snapshots: u64,
+    /// The number of stored snapshots that are deleted, because events of their streams are
+    /// replaced.
+    pub deleted_snapshots: u64,
     /// Each history that loses the name of its stream, sorted by stream. If there is one, the
     /// restore needs [`Backup::replace`](crate::eventstore::Backup::replace).
     pub conflicts: Vec<StreamConflict>,
@@ -33,10 +44,14 @@ pub struct RestorePlan {
     /// The other saved streams that have a conflict stream, sorted. An interrupted restore may have
     /// changed them, and then their projections must be rebuilt, too.
     pub earlier_conflicts: Vec<String>,
-    /// The streams in which the restore has found a gap, sorted: the store lacks a version before
-    /// their last one. The restore leaves out these streams and their conflict streams, and fails
-    /// with [`Gap`](crate::eventstore::BackupError::Gap) at its end.
+    /// The stored streams that have a gap, sorted: they lack a version before their last one. The
+    /// restore leaves out these streams and their conflict streams, and fails with
+    /// [`Gap`](crate::eventstore::BackupError::Gap) at its end.
     pub gaps: Vec<String>,
+    /// The stored streams that an interrupted restore has half replaced, and that no saved history
+    /// can finish, sorted. The restore leaves them out in the same way, and fails with
+    /// [`HalfReplaced`](crate::eventstore::BackupError::HalfReplaced).
+    pub half_replaced: Vec<String>,
 }
 
 /// Two histories of one stream that differ.
@@ -49,9 +64,18 @@ pub struct StreamConflict {
     pub winner: History,
     /// The history whose other events go to a conflict stream.
     pub loser: History,
-    /// Whether the loser would have won, but would replace more than one Raft command may hold:
-    /// 1,000 events or 8 MiB.
-    pub is_too_large: bool,
+    /// Why the loser cannot win, if it would otherwise.
+    pub exclusion: Option<Exclusion>,
+}
+
+/// Why a history cannot get the name of its stream, whatever its length.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Exclusion {
+    /// An earlier restore or import has put some of its events into a conflict stream.
+    SetAside,
+    /// An interrupted restore has begun to replace its events.
+    HalfReplaced,
 }
 
 /// The events that the store or a file has in one stream.
@@ -96,15 +120,48 @@ impl fmt::Display for RestoreStage {
     }
 }
 
-/// The result of [`Backup::compare`](crate::eventstore::Backup::compare).
+/// The result of [`Backup::compare`](crate::eventstore::Backup::compare) and
+/// [`compare_paths`](crate::eventstore::Backup::compare_paths).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Compared {
-    /// The number of the file's events and snapshots that the store lacks.
+    /// The number of saved events that the store lacks, and of snapshots that a restore would
+    /// create. It is the sum for all files.
     pub missing: u64,
     /// The streams of those records, sorted.
     pub streams: Vec<String>,
-    /// When the newest event of the file was created.
+    /// When the newest saved event was created.
+    pub newest: Option<SystemTime>,
+    /// The number of further events that only a continuous backup has, because the store has
+    /// overwritten them. [`keep_both`](crate::eventstore::Backup::keep_both) imports them.
+    pub overwritten: u64,
+    /// The number of saved snapshots that the store lacks, and that a restore would leave out.
+    pub omitted_snapshots: u64,
+    /// The stored streams that have a gap, as in [`RestorePlan::gaps`].
+    pub gaps: Vec<String>,
+    /// The stored streams that no restore can finish, as in [`RestorePlan::half_replaced`].
+    pub half_replaced: Vec<String>,
+    /// The result for each file.
+    pub files: Vec<ComparedFile>,
+}
+
+impl Compared {
+    /// Returns whether `beamlink events compare` would succeed: nothing is missing, and no stream
+    /// has a gap or is half replaced.
+    pub fn is_intact(&self) -> bool {
+        self.missing == 0 && self.gaps.is_empty() && self.half_replaced.is_empty()
+    }
+}
+
+/// One file's part of [`Compared`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ComparedFile {
+    /// The path of the file. It is empty if the caller has opened the file.
+    pub path: PathBuf,
+    /// The number of its events and snapshots that are missing.
+    pub missing: u64,
+    /// When its newest event was created.
     pub newest: Option<SystemTime>,
 }
 

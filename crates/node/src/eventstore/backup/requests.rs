@@ -9,7 +9,9 @@ use serde::de::DeserializeOwned;
 use super::conflicts::fingerprint;
 use super::error::BackupError;
 use super::format::{Key, Record, integer};
+use super::gaps::{self, Gaps};
 use super::paths::{self, Swap, path};
+use crate::eventstore::append::MOST_EVENTS;
 use crate::eventstore::error::StoreError;
 use crate::eventstore::exesdb::ReplicaClient;
 use crate::eventstore::fetch::{Limit, excess};
@@ -60,7 +62,15 @@ pub(super) enum Obstacle {
 pub(super) trait Records {
     fn limit(&self) -> Limit;
 
+    /// Returns the most events that one command may replace.
+    fn most_swaps(&self) -> usize {
+        MOST_EVENTS
+    }
+
     async fn list(&self) -> Result<Listing, StoreError>;
+
+    /// Checks `stream` for a gap, or else all streams.
+    async fn gaps(&self, stream: Option<&Term>) -> Result<Gaps, StoreError>;
 
     /// Returns the values of the first keys, and at least one.
     async fn fetch(&self, keys: &[Key]) -> Result<Vec<Option<Term>>, StoreError>;
@@ -211,6 +221,11 @@ impl Records for Store {
 
     async fn list(&self) -> Result<Listing, StoreError> {
         self.on_leader(list).await
+    }
+
+    async fn gaps(&self, stream: Option<&Term>) -> Result<Gaps, StoreError> {
+        self.on_leader(|leader| gaps::find(leader, stream.cloned()))
+            .await
     }
 
     async fn fetch(&self, keys: &[Key]) -> Result<Vec<Option<Term>>, StoreError> {

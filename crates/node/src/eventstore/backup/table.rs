@@ -14,7 +14,8 @@ pub(super) struct Table {
     /// The numbers of each stream's events, by version. No stream is empty.
     pub(super) streams: BTreeMap<Term, Vec<u64>>,
     pub(super) snapshots: BTreeMap<Key, u64>,
-    /// The numbers of each stream's events whose place a later record has taken, oldest first.
+    /// The numbers of each stream's events that have no place in its history, oldest first. A later
+    /// record has taken their place, or they come after a gap.
     pub(super) superseded: BTreeMap<Term, Vec<u64>>,
 }
 
@@ -35,26 +36,25 @@ impl Table {
         self.events(&key.stream).get(version).copied()
     }
 
-    /// Sets or replaces the number of a record. Returns `false`, and changes nothing, if that would
-    /// leave a gap in a stream.
-    pub(super) fn insert(&mut self, key: &Key, number: u64) -> bool {
+    /// Sets or replaces the number of a record.
+    pub(super) fn insert(&mut self, key: &Key, number: u64) {
         if key.source.is_some() {
             self.snapshots.insert(detached_key(key), number);
-            return true;
+            return;
         }
-        match self.streams.get_mut(&key.stream) {
+        let superseded = match self.streams.get_mut(&key.stream) {
             Some(events) if key.version < events.len() as u64 => {
-                let old = std::mem::replace(&mut events[key.version as usize], number);
-                let superseded = self.superseded.entry(detached(&key.stream)).or_default();
-                superseded.push(old);
+                std::mem::replace(&mut events[key.version as usize], number)
             }
-            Some(events) if key.version == events.len() as u64 => events.push(number),
+            Some(events) if key.version == events.len() as u64 => return events.push(number),
             None if key.version == 0 => {
                 self.streams.insert(detached(&key.stream), vec![number]);
+                return;
             }
-            _ => return false,
-        }
-        true
+            _ => number,
+        };
+        let stream = detached(&key.stream);
+        self.superseded.entry(stream).or_default().push(superseded);
     }
 
     /// Adds the next record of a file, and returns it, or `None` at the end of the file. `number`
@@ -64,17 +64,12 @@ impl Table {
         reader: &mut Reader<impl Read>,
         number: impl Fn(&Record, u64) -> u64,
     ) -> Result<Option<Record>, FormatError> {
-        let (offset, reason) = (reader.offset, "the event before this one is missing");
+        let offset = reader.offset;
         let next = match reader.is_continuous {
             true => reader.next_appended()?,
             false => reader.next()?,
         };
-        match next {
-            Some(record) if !self.insert(&record.key, number(&record, offset)) => {
-                Err(FormatError::Damaged { offset, reason })
-            }
-            next => Ok(next),
-        }
+        Ok(next.inspect(|record| self.insert(&record.key, number(record, offset))))
     }
 
     pub(super) fn counts(&self) -> Counts {

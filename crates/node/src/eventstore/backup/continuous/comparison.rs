@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::eventstore::backup::conflicts::{absent, family, family_events, lacking};
+use crate::eventstore::backup::conflicts::{absent, family_events, lacking};
 use crate::eventstore::backup::format::Key;
 use crate::eventstore::backup::table::Table;
 
@@ -20,7 +20,7 @@ pub(super) struct Comparison {
     pub(super) newly_missing: u64,
     /// The other events that the current file lacks. They were overwritten.
     pub(super) overwritten: BTreeSet<u64>,
-    /// Whether the current file lacks a snapshot, also under the name of a conflict stream.
+    /// Whether the current file lacks a snapshot.
     pub(super) lacks_snapshots: bool,
 }
 
@@ -53,18 +53,10 @@ impl Comparison {
             let overwritten = absent(events, known).into_iter().map(|index| events[index]);
             comparison.overwritten.extend(overwritten);
         }
-        let mut gone = older.snapshots.keys().peekable();
-        if gone.peek().is_some() {
-            let places = BTreeSet::from_iter(current.snapshots.keys().map(place));
-            comparison.lacks_snapshots = gone.any(|key| !places.contains(&place(key)));
-        }
+        let mut snapshots = older.snapshots.keys();
+        comparison.lacks_snapshots = snapshots.any(|key| !current.snapshots.contains_key(key));
         comparison
     }
-}
-
-/// Returns what is equal in the keys of a snapshot and of its copies.
-fn place(key: &Key) -> impl Ord {
-    (family(&key.stream), &key.source, key.version)
 }
 
 /// Returns the superseded events of `table` that are in none of its streams.

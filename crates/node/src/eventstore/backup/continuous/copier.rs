@@ -13,6 +13,7 @@ use super::leader::{Failure, Leader};
 use super::rereads::{LATER, Moment, Rereads};
 use crate::eventstore::backup::conflicts::{family, fingerprint, is_conflict};
 use crate::eventstore::backup::format::{Key, Record, created};
+use crate::eventstore::backup::gaps;
 use crate::eventstore::backup::requests::{Listing, PAGE};
 use crate::eventstore::backup::table::{Table, detached, detached_key};
 use crate::eventstore::error::StoreError;
@@ -36,6 +37,11 @@ impl Wanted {
     }
 }
 
+fn last_events(table: &Table) -> impl Iterator<Item = Key> {
+    let streams = table.streams.iter();
+    streams.map(|(stream, events)| Key::event(stream, events.len() as u64 - 1))
+}
+
 /// A file of the backup, with what it has and what it lacks.
 pub(super) struct Copier {
     pub(super) file: GrowingFile,
@@ -46,8 +52,12 @@ pub(super) struct Copier {
     streams: BTreeMap<Term, Wanted>,
     /// The streams whose last saved event was read in this round.
     checked: BTreeSet<Term>,
-    /// The streams in which events were superseded in this round.
-    corrected: BTreeSet<Term>,
+    /// Whether the file has got a superseded event in this round.
+    pub(super) has_superseded: bool,
+    /// For each stream with a gap, the versions after it that were read, or are in `after_gaps`.
+    gaps: BTreeMap<Term, BTreeSet<u64>>,
+    /// The events to read that come after a gap.
+    after_gaps: BTreeSet<Key>,
     /// The events that the conflict streams of each stream have got in this round.
     set_aside: BTreeMap<Term, BTreeSet<u64>>,
     /// The overwritten events of an older file that this one is to keep, encoded, by their places.
@@ -79,7 +89,9 @@ impl Copier {
             revisions: BTreeMap::new(),
             streams: BTreeMap::new(),
             checked: BTreeSet::new(),
-            corrected: BTreeSet::new(),
+            has_superseded: false,
+            gaps: BTreeMap::new(),
+            after_gaps: BTreeSet::new(),
             set_aside: BTreeMap::new(),
             carried: BTreeMap::new(),
             snapshots: BTreeMap::new(),
@@ -97,7 +109,7 @@ impl Copier {
 
     /// Returns whether records are waiting to be copied.
     pub(super) fn is_behind(&self) -> bool {
-        !self.streams.is_empty() || !self.snapshots.is_empty()
+        !self.streams.is_empty() || !self.after_gaps.is_empty() || !self.snapshots.is_empty()
     }
 
     /// Returns whether the file has all records of the last listing.
@@ -105,26 +117,25 @@ impl Copier {
         !self.is_behind() && self.obstacle.is_none()
     }
 
-    fn last_events(&self) -> impl Iterator<Item = Key> {
-        let streams = self.table.streams.iter();
-        streams.map(|(stream, events)| Key::event(stream, events.len() as u64 - 1))
-    }
-
     /// Fails if a stream is shorter in the store than in the file.
     pub(super) fn check_lengths(&self, listing: &Listing) -> Result<(), Failure> {
         // One pass is enough, because both are sorted.
         let mut listed = listing.streams.iter();
-        let mut lost = self.last_events().filter(|last| {
+        let mut lost = last_events(&self.table).filter(|last| {
             let found = listed.find(|(stream, _)| *stream >= last.stream);
             !found.is_some_and(|(stream, length)| *stream == last.stream && *length > last.version)
         });
         lost.next().map(Failure::Lost).map_or(Ok(()), Err)
     }
 
-    /// Fails unless the store has the file's last event of each stream. A store that was erased can
-    /// have grown past its old lengths.
-    pub(super) fn check_last_events(&self, leader: &mut impl Leader) -> Result<(), Failure> {
-        let (mut keys, mut page) = (self.last_events(), Vec::new());
+    /// Fails unless the store has the file's last event of each stream, in its place or where a
+    /// restore has moved it. A store that was erased can have grown past its old lengths.
+    pub(super) fn check_last_events(
+        &mut self,
+        leader: &mut impl Leader,
+        listing: &Listing,
+    ) -> Result<(), Failure> {
+        let (mut keys, mut page) = (last_events(&self.table), Vec::new());
         loop {
             page.extend(keys.by_ref().take(PAGE - page.len()));
             if page.is_empty() {
@@ -132,9 +143,13 @@ impl Copier {
             }
             let values = fetch_saved(leader, &page)?;
             for (key, value) in page.drain(..values.len()).zip(values) {
-                if value.map(|value| fingerprint(&key, &value)) != self.table.event(&key) {
+                if value.map(|value| fingerprint(&key, &value)) == self.table.event(&key) {
+                    continue;
+                }
+                if !correction::is_moved(leader, listing, &self.table, &key)? {
                     return Err(Failure::Lost(key));
                 }
+                self.rereads.add_suspect(key);
             }
         }
     }
@@ -179,17 +194,25 @@ impl Copier {
     pub(super) fn note_write(&mut self, key: &Key) {
         match self.table.event(key) {
             Some(_) => self.rereads.add_suspect(key.clone()),
+            None if self.is_after_gap(key) => drop(self.after_gaps.insert(key.clone())),
             None => self.note_hint(key),
         }
     }
 
-    /// Reads the first event of each stream again. A booting node can overwrite that event at any
-    /// age. Call this after a change of the leader, because the new one's log is read only from
-    /// then on.
+    /// Returns whether an event after a gap is known to be at `key`.
+    fn is_after_gap(&self, key: &Key) -> bool {
+        let versions = self.gaps.get(&key.stream);
+        versions.is_some_and(|versions| versions.contains(&key.version))
+    }
+
+    /// Reads the first event of each stream again, because a booting node can overwrite it at any
+    /// age. Call this after a change of the leader or a stall, when a part of the log was skipped.
     pub(super) fn reread_first_events(&mut self) {
         for stream in self.table.streams.keys() {
             self.rereads.add_suspect(Key::event(stream, 0));
         }
+        // Forget the events after gaps, too, so that the next listing has them read again.
+        self.gaps.values_mut().for_each(BTreeSet::clear);
     }
 
     /// Reads again the last event of each stream that differs from an `older` file. A restore may
@@ -221,29 +244,27 @@ impl Copier {
         self.unchecked = keys.next();
     }
 
-    /// Takes over an overwritten event of an older file. It is written once the event that is in
-    /// its place now has been read, because that must follow it in the file.
+    /// Takes over an overwritten event of an older file, and has its place read again. The last
+    /// record for a place wins, so `record` is written only together with the present event.
     pub(super) fn carry(&mut self, record: &Record) {
         let (key, hash) = (&record.key, fingerprint(&record.key, &record.value));
-        if let (Some(_), Ok(body)) = (self.table.event(key), record.encode()) {
+        let has_place = self.table.event(key).is_some() || self.is_after_gap(key);
+        if has_place && let Ok(body) = record.encode() {
             let key = detached_key(key);
-            self.carried
-                .entry(key.clone())
-                .or_default()
-                .push((hash, body));
-            self.rereads.add_suspect(key);
+            self.note_write(&key);
+            self.carried.entry(key).or_default().push((hash, body));
         }
     }
 
-    /// Copies the records of one round, and reads the events again whose time has come. Returns
-    /// whether an event was superseded.
+    /// Copies the records of one round, and reads the events again whose time has come.
     pub(super) fn advance(
         &mut self,
         leader: &mut impl Leader,
         disk: &impl Disk,
         now: Moment,
-    ) -> Result<bool, Failure> {
+    ) -> Result<(), Failure> {
         self.checked.clear();
+        self.has_superseded = false;
         self.reread_unchecked();
         self.rereads.advance(now, PAGES * PAGE);
         for _ in 0..PAGES {
@@ -256,17 +277,8 @@ impl Copier {
             let moved = events.filter(|(_, hash)| set_aside.contains(hash));
             moved.for_each(|(version, _)| self.rereads.add_suspect(Key::event(&stream, version)));
         }
-        // Read the snapshots of a corrected stream again. A restore deletes them, and may create
-        // others that have the same revisions.
-        let corrected = take(&mut self.corrected);
-        if !corrected.is_empty() {
-            let doubtful = self
-                .revisions
-                .extract_if(.., |key, _| corrected.contains(&key.stream));
-            self.snapshots.extend(doubtful);
-        }
         self.is_complete |= self.is_current();
-        Ok(!corrected.is_empty())
+        Ok(())
     }
 
     /// Reads the recent events again now. Without this, an event that was overwritten a moment ago
@@ -302,6 +314,7 @@ impl Copier {
             versions.map(|version| Key::event(stream, version))
         });
         // The snapshots come after the events, so that none is ahead of its stream in the file.
+        let events = events.chain(self.after_gaps.iter().cloned());
         let lacking = events.chain(self.snapshots.keys().cloned());
         let mut keys = Vec::from_iter(lacking.take(PAGE));
         keys.extend(self.rereads.due().take(PAGE - keys.len()));
@@ -313,13 +326,16 @@ impl Copier {
                 // Go on with the other streams, because this record would block them for ever.
                 self.rereads.remove(&keys[0]);
                 self.carried.remove(&keys[0]);
+                if self.after_gaps.remove(&keys[0]) {
+                    self.gaps.remove(&keys[0].stream);
+                }
                 self.skip(&keys[0], reason);
                 return Ok(());
             }
             values => values.map_err(Failure::Store)?,
         };
         let mut records = keys.into_iter().zip(values);
-        let saved = records.try_for_each(|(key, value)| self.save(leader, key, value, now));
+        let saved = records.try_for_each(|(key, value)| self.save(leader, disk, key, value, now));
         self.file.flush(disk).map_err(Failure::Disk)?;
         saved
     }
@@ -328,23 +344,75 @@ impl Copier {
     fn save(
         &mut self,
         leader: &mut impl Leader,
+        disk: &impl Disk,
         key: Key,
         value: Option<Term>,
         now: Moment,
     ) -> Result<(), Failure> {
+        let is_after_gap = self.after_gaps.remove(&key)
+            && key.version > self.table.events(&key.stream).len() as u64;
         match (key.source.is_some(), self.table.event(&key), value) {
             (true, _, value) => self.save_snapshot(key, value),
             (false, Some(_), None) => return Err(Failure::Lost(key)),
-            (false, Some(_), Some(value)) => self.save_again(leader, &Record { key, value })?,
-            (false, None, Some(value)) => self.save_new(&Record { key, value }, now),
-            (false, None, None) => {
-                let wanted = self.streams.remove(&key.stream);
-                if wanted.is_some_and(|wanted| key.version < wanted.listed) {
-                    self.skip(&key, format!("the store lists {key}, but does not have it"));
-                }
+            (false, Some(_), Some(value)) => {
+                self.save_again(leader, disk, &Record { key, value })?;
             }
+            (false, None, value) if is_after_gap => self.save_after_gap(key, value),
+            (false, None, Some(value)) => self.save_new(&Record { key, value }, now),
+            (false, None, None) => self.note_absence(leader, &key)?,
         }
         Ok(())
+    }
+
+    /// Stops copying a stream at an event that the store lacks, and looks for later events.
+    fn note_absence(&mut self, leader: &mut impl Leader, key: &Key) -> Result<(), Failure> {
+        let Some(&wanted) = self.streams.get(&key.stream) else {
+            return Ok(());
+        };
+        // Do not ask after a hint of only this event, because that is usually a failed write.
+        let may_have_gap = key.version < wanted.listed || key.version + 1 < wanted.hinted;
+        let gap = may_have_gap.then(|| leader.gap(&key.stream));
+        let gap = gap.transpose().map_err(Failure::Store)?.flatten();
+        self.streams.remove(&key.stream);
+        let Some(gap) = gap else {
+            if key.version < wanted.listed {
+                self.skip(key, format!("the store lists {key}, but does not have it"));
+            }
+            return Ok(());
+        };
+        let known = self.gaps.entry(detached(&key.stream)).or_insert_with(|| {
+            log!(warn, "{}", gaps::warning(&key.stream, &gap));
+            BTreeSet::new()
+        });
+        // Read the versions from the number of events on each time, because ExESDB appends there.
+        let count = gap.missing + gap.later.len() as u64;
+        let versions = gap.later.into_iter();
+        let unread = versions.filter(|version| known.insert(*version) || *version >= count);
+        self.after_gaps
+            .extend(unread.map(|version| Key::event(&key.stream, version)));
+        Ok(())
+    }
+
+    /// Adds an event that comes after a gap, and those that were carried over for its place. They
+    /// all count as superseded.
+    fn save_after_gap(&mut self, key: Key, value: Option<Term>) {
+        for (hash, body) in self.carried.remove(&key).unwrap_or_default() {
+            self.supersede(&key, hash, &body);
+        }
+        let Some(value) = value else {
+            return;
+        };
+        let hash = fingerprint(&key, &value);
+        if !self.table.superseded(&key.stream).contains(&hash) {
+            self.has_superseded |= self.append(&Record { key, value }, hash);
+        }
+    }
+
+    /// Adds an encoded event that takes the place of a saved one, or has no place itself.
+    fn supersede(&mut self, key: &Key, hash: u64, body: &[u8]) {
+        self.file.add(body);
+        self.table.insert(key, hash);
+        self.has_superseded = true;
     }
 
     fn save_snapshot(&mut self, key: Key, value: Option<Term>) {
@@ -382,30 +450,71 @@ impl Copier {
 
     /// Compares `record` with the saved event at its place, and appends it if they differ. The
     /// superseded event stays in the file.
-    fn save_again(&mut self, leader: &mut impl Leader, record: &Record) -> Result<(), Failure> {
+    fn save_again(
+        &mut self,
+        leader: &mut impl Leader,
+        disk: &impl Disk,
+        record: &Record,
+    ) -> Result<(), Failure> {
         let (key, hash) = (&record.key, fingerprint(&record.key, &record.value));
-        let (saved, mut writes) = (self.table.events(&key.stream), Vec::new());
         if self.table.event(key) != Some(hash) {
-            writes.extend(correction::read(leader, saved, record)?);
+            match correction::read(leader, self.table.events(&key.stream), record)? {
+                Some(correction) => correction.into_iter().for_each(|(version, (hash, body))| {
+                    self.supersede(&Key::event(&key.stream, version), hash, &body);
+                }),
+                None => self.follow_restore(leader, disk, key)?,
+            }
             let path = self.file.path.display();
             log!(info, "{key} was overwritten; {path} keeps both events");
         }
-        if key.version + 1 == saved.len() as u64 {
+        if key.version + 1 == self.table.events(&key.stream).len() as u64 {
             self.checked.insert(key.stream.clone());
         }
         // Write the present event again after the carried ones, because the last record wins.
         if let Some(carried) = self.carried.remove(key)
             && let Ok(body) = record.encode()
         {
-            let records = carried.into_iter().chain([(hash, body)]);
-            writes.extend(records.map(|record| (key.version, record)));
-        }
-        for (version, (hash, body)) in writes {
-            self.file.add(&body);
-            self.table.insert(&Key::event(&key.stream, version), hash);
-            self.corrected.insert(key.stream.clone());
+            for (hash, body) in carried.into_iter().chain([(hash, body)]) {
+                self.supersede(key, hash, &body);
+            }
         }
         self.rereads.remove(key);
+        Ok(())
+    }
+
+    /// Corrects a whole stream, in which very many events around `key` have changed. That is a
+    /// loss, unless a restore has moved the saved events to a conflict stream.
+    fn follow_restore(
+        &mut self,
+        leader: &mut impl Leader,
+        disk: &impl Disk,
+        key: &Key,
+    ) -> Result<(), Failure> {
+        let listing = leader.list().map_err(Failure::Store)?;
+        if !correction::is_moved(leader, &listing, &self.table, key)? {
+            return Err(Failure::Lost(key.clone()));
+        }
+        for (stream, length) in correction::conflict_streams(&listing, &key.stream) {
+            self.note_hint(&Key::event(stream, length.saturating_sub(1)));
+        }
+        let (mut next, length) = (0, self.table.events(&key.stream).len() as u64);
+        while next < length {
+            let page = correction::page(&key.stream, next..length);
+            let values = fetch_saved(leader, &page)?;
+            next += values.len() as u64;
+            for (key, value) in page.into_iter().zip(values) {
+                let value = value.ok_or_else(|| Failure::Lost(key.clone()))?;
+                let (hash, record) = (fingerprint(&key, &value), Record { key, value });
+                if self.table.event(&record.key) != Some(hash) {
+                    self.has_superseded |= self.append(&record, hash);
+                }
+            }
+            // Note where to resume, in case the next request fails.
+            if next < length {
+                self.rereads.add_suspect(Key::event(&key.stream, next));
+            }
+            self.file.flush(disk).map_err(Failure::Disk)?;
+        }
         Ok(())
     }
 
@@ -424,7 +533,8 @@ impl Copier {
         match record.encode() {
             Ok(body) => {
                 self.file.add(&body);
-                self.table.insert(&record.key, hash)
+                self.table.insert(&record.key, hash);
+                true
             }
             Err(error) => {
                 self.skip(&record.key, error.to_string());

@@ -2,16 +2,19 @@
 //!
 //! A restore replaces several events of a stream at once. A file that got only some of them would
 //! have a history that the store never had, so they are all read before the first one is written.
+//! Only a restore in several pieces replaces more than that, and the file then follows page by page.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use bytes::Bytes;
 
 use super::leader::{Failure, Leader};
 use crate::eventstore::append::{MOST_BYTES, MOST_EVENTS};
-use crate::eventstore::backup::conflicts::fingerprint;
+use crate::eventstore::backup::conflicts::{family, fingerprint, is_conflict};
 use crate::eventstore::backup::format::{Key, Record};
-use crate::eventstore::backup::requests::PAGE;
+use crate::eventstore::backup::requests::{Listing, PAGE};
+use crate::eventstore::backup::table::Table;
 use crate::eventstore::error::StoreError;
 use crate::term::Term;
 
@@ -31,12 +34,12 @@ pub(super) fn fetch_saved(
 }
 
 /// Returns the new event `found`, and its neighbours as far as they differ from `saved`, the
-/// fingerprints of their stream. More of them than a restore can replace count as a loss.
+/// fingerprints of their stream. Returns `None` if they exceed the size of one append.
 pub(super) fn read(
     leader: &mut impl Leader,
     saved: &[u64],
     found: &Record,
-) -> Result<Correction, Failure> {
+) -> Result<Option<Correction>, Failure> {
     let (
         Key {
             stream, version, ..
@@ -69,11 +72,54 @@ pub(super) fn read(
                 bytes += body.len();
                 correction.insert(version, (hash, body));
                 if correction.len() > MOST_EVENTS || bytes > MOST_BYTES {
-                    return Err(lost());
+                    return Ok(None);
                 }
             }
             size = PAGE.min(2 * size);
         }
     }
-    Ok(correction)
+    Ok(Some(correction))
+}
+
+/// Returns the conflict streams of `stream`, with their lengths.
+pub(super) fn conflict_streams<'a>(
+    listing: &'a Listing,
+    stream: &'a Term,
+) -> impl Iterator<Item = &'a (Term, u64)> {
+    let streams = listing.streams.iter();
+    streams.filter(move |(name, _)| is_conflict(name) && family(name) == family(stream))
+}
+
+/// Returns whether a restore has moved the event that `table` has at `key` to a conflict stream.
+pub(super) fn is_moved(
+    leader: &mut impl Leader,
+    listing: &Listing,
+    table: &Table,
+    key: &Key,
+) -> Result<bool, Failure> {
+    let Some(hash) = table.event(key).filter(|_| !is_conflict(&key.stream)) else {
+        return Ok(false);
+    };
+    for (stream, length) in conflict_streams(listing, &key.stream) {
+        if table.events(stream).contains(&hash) {
+            return Ok(true);
+        }
+        let mut next = table.events(stream).len() as u64;
+        while next < *length {
+            let page = page(stream, next..*length);
+            for (key, value) in page.iter().zip(fetch_saved(leader, &page)?) {
+                if value.is_some_and(|value| fingerprint(key, &value) == hash) {
+                    return Ok(true);
+                }
+                next += 1;
+            }
+        }
+    }
+    Ok(false)
+}
+
+/// Returns the keys of as many of the first `versions` as one request reads.
+pub(super) fn page(stream: &Term, versions: Range<u64>) -> Vec<Key> {
+    let versions = versions.take(PAGE);
+    Vec::from_iter(versions.map(|version| Key::event(stream, version)))
 }

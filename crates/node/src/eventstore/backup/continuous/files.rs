@@ -197,6 +197,11 @@ impl StoreDirectory {
     }
 }
 
+/// Returns whether the backup has marked the file at `path` as one whose events the store had lost.
+pub(in crate::eventstore::backup) fn is_marked(path: &Path) -> bool {
+    path.with_extension(LOST).is_file()
+}
+
 /// Opens the files of `store` that have records. `path` is `DIR` or `DIR/STORE`.
 pub(in crate::eventstore::backup) fn open_unchecked(
     path: &Path,

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use super::copier::Copier;
 use super::files::{Disk, StoreDirectory};
-use super::leader::{Failure, Leader, Logged, Revision};
+use super::leader::{Failure, Leader, Logged, MOST_ENTRIES, Revision};
 use super::older::{Lacking, OlderFiles};
 use super::rereads::Moment;
 use crate::eventstore::backup::error::BackupError;
@@ -28,6 +28,9 @@ const LONG_REST_FACTOR: u32 = 1000;
 /// The longest such pause. It keeps a very large store's backup from counting as old.
 const LONGEST_REST: Duration = Duration::from_secs(30);
 
+/// The time between two rounds from which the backup counts as stalled.
+const STALL: Duration = Duration::from_secs(10);
+
 /// The backup of one store.
 pub(super) struct Follower<D> {
     disk: D,
@@ -42,6 +45,8 @@ pub(super) struct Follower<D> {
     /// The revision in the last round, and how often that has changed.
     revision: Option<Revision>,
     changes: u64,
+    /// The time of that round.
+    looked_at: Instant,
     /// The round of the last listing. It is `None` for a new file or a new ra server, which forces
     /// a listing, and a comparison of each stream's last event.
     listed: Option<Moment>,
@@ -71,6 +76,7 @@ impl<D: Disk> Follower<D> {
             older: OlderFiles::new(limit),
             revision: None,
             changes: 0,
+            looked_at: now,
             listed: None,
             listing_durations: [Duration::MAX; 2],
             refusal: None,
@@ -163,7 +169,9 @@ impl<D: Disk> Follower<D> {
             return Ok(());
         };
         let was_complete = current.is_complete;
-        self.older.is_outdated |= current.advance(leader, &self.disk, now)?;
+        let advanced = current.advance(leader, &self.disk, now);
+        self.older.is_outdated |= current.has_superseded;
+        advanced?;
         if current.is_current() {
             self.saved_at = Some(self.known_at);
         }
@@ -185,12 +193,18 @@ impl<D: Disk> Follower<D> {
         if last.is_none() {
             self.listed = None;
         }
-        let logged = match (last.and_then(|last| last.applied), revision.applied) {
-            (Some(before), Some(now)) if before == now => None,
-            (Some(before), Some(now)) => Some(leader.logged(before.saturating_add(1)..=now)),
-            _ => Some(Logged::default()),
+        let applied = last.and_then(|last| last.applied).zip(revision.applied);
+        let logged = match applied {
+            Some((before, now)) if before == now => None,
+            Some((before, now)) => Some(leader.logged(before.saturating_add(1)..=now)),
+            None => Some(Logged::default()),
         };
+        let was_stalled = time >= std::mem::replace(&mut self.looked_at, time) + STALL
+            || applied.is_some_and(|(before, now)| now.saturating_sub(before) > MOST_ENTRIES);
         if let Some(logged) = logged {
+            if was_stalled && !logged.is_whole {
+                self.copiers().for_each(Copier::reread_first_events);
+            }
             self.changes += 1;
             self.knows_all &= logged.is_whole;
             for key in &logged.events {
@@ -281,10 +295,10 @@ impl<D: Disk> Follower<D> {
             Failure::Store(error)
         })?;
         self.listing_durations = [self.listing_durations[1], listing.duration];
-        if let Some(current) = &self.current {
+        if let Some(current) = &mut self.current {
             current.check_lengths(&listing)?;
             if self.listed.is_none() {
-                current.check_last_events(leader)?;
+                current.check_last_events(leader, &listing)?;
                 self.copiers().for_each(Copier::reread_first_events);
             }
         }
@@ -339,7 +353,9 @@ impl<D: Disk> Follower<D> {
         // Go on if a mark cannot be written, because the count of missing events does not need it.
         let refreshed = self.older.refresh(&self.directory, &growing);
         let is_usable = |current: &&mut Copier| {
-            let is_busy = current.is_behind() || current.is_carrying();
+            // Wait for the next round after an event was superseded. If a restore has moved it, that
+            // round finds it in its conflict stream, so it does not count as overwritten.
+            let is_busy = current.is_behind() || current.is_carrying() || current.has_superseded;
             current.is_complete && !is_busy && current.file.is_flushed()
         };
         let Some(current) = self.current.as_mut().filter(is_usable) else {

@@ -13,6 +13,7 @@ use tokio::time::sleep;
 use crate::NodeName;
 use crate::eventstore::backup::error::BackupError;
 use crate::eventstore::backup::format::{Key, is_name};
+use crate::eventstore::backup::gaps::{self, Gap};
 use crate::eventstore::backup::requests::{self, Listing};
 use crate::eventstore::backup::table::detached;
 use crate::eventstore::error::StoreError;
@@ -31,7 +32,7 @@ const BETWEEN_COLLECTIONS: Duration = Duration::from_millis(350);
 
 /// The most Raft entries, and writes in them, that one round looks at. A listing is cheaper than
 /// more of them.
-const MOST_ENTRIES: i64 = 4000;
+pub(super) const MOST_ENTRIES: i64 = 4000;
 
 /// The highest version that was pushed for each stream.
 pub(super) type Pushed = BTreeMap<Term, u64>;
@@ -72,6 +73,9 @@ pub(super) trait Leader {
 
     /// Returns the values of the first keys, and at least one.
     fn fetch(&mut self, keys: &[Key]) -> Result<Vec<Option<Term>>, StoreError>;
+
+    /// Returns the gap of `stream`, if it has one.
+    fn gap(&mut self, stream: &Term) -> Result<Option<Gap>, StoreError>;
 
     /// Looks at the entries with these indexes. An error counts as entries that are not understood.
     fn logged(&mut self, indexes: RangeInclusive<i64>) -> Logged;
@@ -175,6 +179,11 @@ impl Leader for StoreLeader {
     fn fetch(&mut self, keys: &[Key]) -> Result<Vec<Option<Term>>, StoreError> {
         let keys = keys.to_vec();
         self.ask(|leader| async move { requests::fetch(leader, &keys).await })
+    }
+
+    fn gap(&mut self, stream: &Term) -> Result<Option<Gap>, StoreError> {
+        let mut gaps = self.ask(|leader| gaps::find(leader, Some(stream.clone())))?;
+        Ok(gaps.remove(stream))
     }
 
     fn logged(&mut self, indexes: RangeInclusive<i64>) -> Logged {

@@ -27,7 +27,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-pub(super) use files::{open_files, open_unchecked};
+pub(super) use files::{is_marked, open_files, open_unchecked};
 pub use status::BackupStatus;
 
 use super::error::BackupError;

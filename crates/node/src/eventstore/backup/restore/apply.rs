@@ -1,11 +1,14 @@
 //! Carries out a plan.
 //!
-//! It can be stopped after any request. A stream then has its old history or the beginning of its
-//! new one, and no record is lost. A family gets no further write after one that was refused.
+//! It can be stopped after any request, and no event is lost. A stream then has its old history,
+//! the beginning of its new one, or both with a seam between them. A family gets no further write
+//! after one that was refused.
 
 use std::collections::BTreeSet;
+use std::mem::take;
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures_util::future::try_join_all;
 
@@ -16,15 +19,16 @@ use crate::eventstore::append::MOST_BYTES;
 use crate::eventstore::backup::conflicts::{family, fingerprint, moved};
 use crate::eventstore::backup::error::BackupError;
 use crate::eventstore::backup::format::{FormatError, Key, Record};
-use crate::eventstore::backup::input::read_blocking;
 use crate::eventstore::backup::paths::{Swap, identity};
-use crate::eventstore::backup::requests::{PAGE, Records};
-use crate::eventstore::backup::writer::{BATCH, Batcher, Sender, Size, Writer, read_ahead};
-use crate::eventstore::error::StoreError;
+use crate::eventstore::backup::requests::Records;
+use crate::eventstore::backup::writer::{BATCH, Sender, Size, Writer, read_ahead};
 use crate::term::Term;
 
 /// The most replacements that are under way. Raft commits them together.
 const CONCURRENT_REPLACEMENTS: usize = 32;
+
+/// The size from which a command gets no further event, in bytes. It has the old and the new ones.
+const PIECE_BYTES: u64 = 2 * MOST_BYTES as u64;
 
 /// A plan, and what it was made from.
 pub(super) struct Work {
@@ -54,40 +58,42 @@ pub(super) async fn apply(
     work: &Arc<Work>,
     progress: impl Fn(u64),
 ) -> Result<Writer, BackupError> {
-    let (replacements, limit) = (&work.plan.replacements, store.limit());
-    if let Some(large) = replacements.iter().find(|one| !one.size.fits(limit)) {
-        let stream = large.stream.to_elixir();
-        let reason = format!("the events that replace those of stream {stream} exceed the limit");
-        return Err(StoreError::TooLarge(reason).into());
+    let (replacements, mut writer) = (&work.plan.replacements, Writer::default());
+    if !delete_snapshots(store, &work.plan.snapshots.deleted).await? {
+        return Ok(writer);
     }
-    let (mut closed, mut next, mut done) = (Closed::default(), 0, 0);
-    move_snapshots(store, work, &mut closed).await?;
+    let (mut closed, mut next, done) = (Closed::default(), 0, AtomicU64::new(0));
+    let add_done = &|count: usize| {
+        progress(done.fetch_add(count as u64, Ordering::Relaxed) + count as u64);
+    };
     while next < replacements.len() {
         let group = next_group(replacements, next);
         next = group.end;
         let open = group.filter(|index| !closed.contains(&replacements[*index].stream));
         let requests = open.map(|index| async move {
-            let is_replaced = replace(store, work, index).await?;
-            Ok::<_, BackupError>((&replacements[index], is_replaced))
+            let is_replaced = replace(store, work, index, add_done).await?;
+            Ok::<_, BackupError>((!is_replaced).then_some(&replacements[index].stream))
         });
-        for (replacement, is_replaced) in try_join_all(Vec::from_iter(requests)).await? {
-            done += replacement.versions.len() as u64;
-            if !is_replaced {
-                closed.insert(&replacement.stream);
-            }
-        }
-        progress(done);
+        let refused = try_join_all(Vec::from_iter(requests)).await?;
+        refused
+            .into_iter()
+            .flatten()
+            .for_each(|stream| closed.insert(stream));
     }
-    let (own, mut writer) = (work.clone(), Writer::default());
-    let (mut receiver, reading) = read_ahead(limit, move |sender| read(&own, sender));
+    let own = work.clone();
+    let (mut receiver, reading) = read_ahead(store.limit(), move |sender| read(&own, sender));
     while let Some(mut batch) = receiver.recv().await {
-        done += batch.len() as u64;
-        batch.retain(|record| !closed.contains(&record.key.stream));
+        let count = batch.len();
+        // Create no snapshot after any refusal, because its stream may now have another history.
+        batch.retain(|Record { key, .. }| match key.source {
+            None => !closed.contains(&key.stream),
+            Some(_) => closed.0.is_empty(),
+        });
         let known = writer.obstacles.len();
         writer.write(store, batch).await?;
         let refused = writer.obstacles[known..].iter();
         refused.for_each(|(key, _)| closed.insert(&key.stream));
-        progress(done);
+        add_done(count);
     }
     reading.await?;
     Ok(writer)
@@ -127,125 +133,106 @@ fn read(Work { plan, files, .. }: &Work, sender: &mut Sender) -> Result<(), Form
         }
         sender.flush();
     }
-    for (file, offset, key) in &plan.snapshots.saved {
-        let (record, size) = files[*file].record(*offset)?;
-        sender.push((moved(record, key.clone()), size))?;
-    }
-    Ok(())
+    let mut snapshots = plan.snapshots.created.values();
+    snapshots.try_for_each(|(file, offset)| sender.push(files[*file].record(*offset)?))
 }
 
-/// Creates `records` in batches, and returns the streams in which the store has refused one.
-async fn create(store: &impl Records, records: Vec<Record>) -> Result<Vec<Term>, BackupError> {
-    let (mut batcher, mut writer) = (Batcher::new(store.limit()), Writer::default());
-    for record in records {
-        let size = Size::of(&record.encode()?);
-        let batch = batcher.push(record, size).unwrap_or_default();
-        writer.write(store, batch).await?;
-    }
-    writer
-        .write(store, batcher.take().unwrap_or_default())
-        .await?;
-    Ok(Vec::from_iter(
-        writer.obstacles.into_iter().map(|(key, _)| key.stream),
-    ))
-}
-
-/// Copies the snapshots of the events that will be replaced, and then deletes them.
-async fn move_snapshots(
+/// Deletes snapshots. Returns `false` if one remains, because it was rewritten since the plan. The
+/// events of its stream must then stay, or it would describe another history.
+async fn delete_snapshots(
     store: &impl Records,
-    Work { plan, stored, .. }: &Work,
-    closed: &mut Closed,
-) -> Result<(), BackupError> {
-    let mut left = &plan.snapshots.moved[..];
-    while !left.is_empty() {
-        let mut keys = Vec::from_iter(left.iter().take(BATCH.0).map(|(key, _)| key.clone()));
-        let (values, mut copies) = (store.fetch(&keys).await?, Vec::new());
-        let page;
-        (page, left) = left.split_at(values.len());
-        for ((key, target), value) in page.iter().zip(values) {
-            let planned = stored.fingerprints.snapshots.get(key);
-            match value.filter(|value| Some(&fingerprint(key, value)) == planned) {
-                Some(value) => copies.extend(target.clone().map(|key| Record { key, value })),
-                None => closed.insert(&key.stream),
-            }
+    snapshots: &[(Key, u64)],
+) -> Result<bool, BackupError> {
+    for batch in snapshots.chunks(BATCH.0) {
+        store.delete(batch).await?;
+        let keys = Vec::from_iter(batch.iter().map(|(key, _)| key.clone()));
+        let revisions = store.revisions(&keys).await?;
+        if revisions.iter().any(|revision| *revision > 0) {
+            return Ok(false);
         }
-        let refused = create(store, copies).await?;
-        refused.iter().for_each(|stream| closed.insert(stream));
-        keys.truncate(page.len());
-        keys.retain(|key| !closed.contains(&key.stream));
-        let revision = |key: &Key| Some((key.clone(), *stored.revisions.get(key)?));
-        store
-            .delete(&Vec::from_iter(keys.iter().filter_map(revision)))
-            .await?;
-        // Do not replace the events of a stream whose snapshot remains, because it was rewritten
-        // meanwhile. That snapshot would then describe another history.
-        let revisions = keys.iter().zip(store.revisions(&keys).await?);
-        let remaining = revisions.filter(|(_, revision)| *revision > 0);
-        remaining.for_each(|(key, _)| closed.insert(&key.stream));
     }
-    Ok(())
+    Ok(true)
 }
 
-/// Replaces events of one stream. Returns `false` if the stream has changed since it was planned.
+/// The writes of one command of a replacement.
+#[derive(Default)]
+struct Piece {
+    copies: Vec<Record>,
+    swaps: Vec<Swap>,
+    size: Size,
+}
+
+impl Piece {
+    fn is_full(&self, store: &impl Records) -> bool {
+        let is_large = self.size.bytes > PIECE_BYTES || !self.size.fits(store.limit());
+        self.swaps.len() >= store.most_swaps() || is_large && !self.swaps.is_empty()
+    }
+}
+
+/// Replaces events of one stream in ascending order, and calls `add_done` after each command.
+/// Returns `false` if the stream has changed since it was planned.
 ///
-/// The copies of the stored events are part of the same command, because an interruption could
-/// otherwise leave them in both streams. They are written first, in separate commands, only if that
-/// one would exceed twice the bytes of an append, or the limit of a message.
+/// Each command also copies the events that it replaces. If another one follows, it copies the next
+/// event, too. That *seam* is then in both streams, which tells a later plan that the stream is half
+/// replaced.
 async fn replace(
     store: &impl Records,
     work: &Arc<Work>,
     index: usize,
+    add_done: impl Fn(usize),
 ) -> Result<bool, BackupError> {
     let Replacement {
         stream,
-        versions,
         copied,
         target,
-        size,
         ..
     } = &work.plan.replacements[index];
-    let own = work.clone();
-    let saved = read_blocking(move || {
+    let (own, planned) = (work.clone(), &work.stored.fingerprints);
+    let (mut receiver, reading) = read_ahead(store.limit(), move |sender| {
         let replacement = &own.plan.replacements[index];
         let file = &own.files[replacement.file];
         let offsets = file.offsets.events(&replacement.stream);
-        let records = replacement
-            .versions
-            .iter()
-            .map(|version| file.record(offsets[*version]));
-        records.collect::<Result<Vec<_>, _>>()
+        let mut versions = replacement.versions.iter();
+        versions.try_for_each(|version| sender.push(file.record(offsets[*version])?))
     });
-    let keys = Vec::from_iter(versions.iter().map(|at| Key::event(stream, *at as u64)));
-    // Read the revisions before the events. If an event changes in between, its revision is then
-    // out of date, and the command does nothing.
-    let revisions = store.revisions(&keys).await?;
-    let mut saved = saved.await?.into_iter().zip(revisions);
-    let (mut swaps, mut copies, mut size) = (Vec::new(), Vec::new(), *size);
+    let (length, mut piece) = (planned.events(stream).len() as u64, Piece::default());
     let mut places = (target.version..).map(|version| Key::event(&target.stream, version));
-    while swaps.len() < keys.len() {
-        let page = &keys[swaps.len()..keys.len().min(swaps.len() + PAGE)];
-        for (key, value) in page.iter().zip(store.fetch(page).await?) {
-            let planned = work.stored.fingerprints.event(key);
-            let value = value.filter(|value| Some(fingerprint(key, value)) == planned);
-            let (Some(value), Some(((new, _), revision))) = (value, saved.next()) else {
-                return Ok(false);
-            };
-            let old = identity(&value).unwrap_or_else(|| value.clone());
-            swaps.push(Swap { new, old, revision });
-            if copied.binary_search(&(key.version as usize)).is_ok() {
-                let record = Record {
-                    key: key.clone(),
-                    value,
+    while let Some(batch) = receiver.recv().await {
+        let keys = Vec::from_iter(batch.iter().map(|record| record.key.clone()));
+        // Read the revisions before the events. If an event changes in between, its revision is
+        // then out of date, and the command does nothing.
+        let mut saved = batch.into_iter().zip(store.revisions(&keys).await?);
+        while saved.len() > 0 {
+            let values = store.fetch(&keys[keys.len() - saved.len()..]).await?;
+            for (value, (new, revision)) in values.into_iter().zip(&mut saved) {
+                let key = new.key.clone();
+                let is_planned =
+                    |value: &Term| Some(fingerprint(&key, value)) == planned.event(&key);
+                let Some(value) = value.filter(is_planned) else {
+                    return Ok(false);
                 };
-                size = size.plus(Size::of(&record.encode()?));
-                copies.extend(places.next().map(|place| moved(record, place)));
+                let old = identity(&value).unwrap_or_else(|| value.clone());
+                if copied.binary_search(&(key.version as usize)).is_ok() {
+                    let record = Record { key, value };
+                    piece.size = piece.size.plus(Size::of(&record.encode()?));
+                    let copy = places.next().map(|place| moved(record, place));
+                    piece.copies.extend(copy);
+                }
+                // End a piece between the copy of an event and its swap. That leaves the seam.
+                if piece.is_full(store) {
+                    let Piece { copies, swaps, .. } = take(&mut piece);
+                    if !store.replace(&copies, &swaps, length).await? {
+                        return Ok(false);
+                    }
+                    add_done(swaps.len());
+                }
+                piece.size = piece.size.plus(Size::of(&new.encode()?));
+                piece.swaps.push(Swap { new, old, revision });
             }
         }
-        let is_too_large = size.bytes > 2 * MOST_BYTES as u64 || !size.fits(store.limit());
-        if is_too_large && !create(store, std::mem::take(&mut copies)).await?.is_empty() {
-            return Ok(false);
-        }
     }
-    let length = work.stored.fingerprints.events(stream).len() as u64;
-    Ok(store.replace(&copies, &swaps, length).await?)
+    reading.await?;
+    let is_replaced = store.replace(&piece.copies, &piece.swaps, length).await?;
+    add_done(piece.swaps.len());
+    Ok(is_replaced)
 }

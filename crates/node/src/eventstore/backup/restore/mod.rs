@@ -2,9 +2,12 @@
 //! and `compare` share this code.
 //!
 //! The files are indexed (`saved.rs`), and the store is read (`stored.rs`). Both are kept as
-//! fingerprints, from which `plan.rs` and `snapshots.rs` make a plan. `apply.rs` carries it out.
+//! fingerprints, from which `family.rs`, `plan.rs` and `snapshots.rs` make a plan. `apply.rs`
+//! carries it out, and `compare.rs` only counts.
 
 mod apply;
+mod compare;
+mod family;
 mod plan;
 mod saved;
 mod snapshots;
@@ -23,12 +26,13 @@ use super::continuous::open_unchecked;
 use super::error::BackupError;
 use super::import::Imported;
 use super::input::read_blocking;
-use super::report::{self, Compared, RestorePlan, RestoreStage};
+use super::report::{Compared, RestorePlan, RestoreStage};
 use super::requests::Records;
 use super::writer::compact_after;
 use crate::eventstore::fetch::Limit;
 use apply::{Work, apply};
-use plan::{Plan, Winner};
+use family::Winner;
+use plan::Plan;
 use stored::Stored;
 
 /// How often an import plans and writes. Writers can make a plan out of date.
@@ -58,6 +62,9 @@ pub(super) fn read_files(
     store: &str,
     limit: Limit,
 ) -> Result<Vec<SavedFile>, BackupError> {
+    if paths.is_empty() {
+        return Err(BackupError::NoPaths);
+    }
     let mut files = Vec::new();
     for path in paths {
         let metadata = path.metadata().map_err(BackupError::at(path))?;
@@ -69,7 +76,7 @@ pub(super) fn read_files(
                 File::open(path).map_err(BackupError::at(path))?,
             ));
         } else {
-            let reason = "a restore reads it twice, so specify a regular file instead of a pipe";
+            let reason = "it is read twice, so specify a regular file instead of a pipe";
             return Err(BackupError::at(path)(io::Error::other(reason)));
         }
     }
@@ -92,11 +99,11 @@ pub(super) async fn restore(
     report(RestoreStage::Comparing);
     let work = plan(store, &files, Winner::Longest, &progress).await?;
     let (mut result, total) = (Box::new(work.plan.report.clone()), work.plan.len());
-    if !result.conflicts.is_empty() && !may_replace {
-        return Err(BackupError::NeedsReplace(result));
-    }
     if total == 0 {
-        return unless_gaps(result);
+        return unless_left_out(result);
+    }
+    if !may_replace && (!result.conflicts.is_empty() || result.unsaved_events > 0) {
+        return Err(BackupError::NeedsReplace(result));
     }
     report(RestoreStage::Writing);
     Box::pin(apply(store, &work, |done| progress(done, Some(total)))).await?;
@@ -104,20 +111,22 @@ pub(super) async fn restore(
     report(RestoreStage::Comparing);
     let again = plan(store, &files, Winner::Longest, &progress).await;
     compact_after(store, total).await;
-    let again = again?;
-    // Take the gaps of the second plan, because a late write can leave one at any time.
-    result.gaps.clone_from(&again.plan.report.gaps);
-    match again.plan.len() {
-        0 => unless_gaps(result),
+    let again = &again?.plan;
+    // Report the streams that the second plan leaves out, because a late write can add one.
+    result.gaps.clone_from(&again.report.gaps);
+    result.half_replaced.clone_from(&again.report.half_replaced);
+    match again.len() {
+        0 => unless_left_out(result),
         left => Err(BackupError::Unfinished { left, plan: result }),
     }
 }
 
 /// Returns the result of a restore that has carried out all of `plan`.
-fn unless_gaps(plan: Box<RestorePlan>) -> Result<RestorePlan, BackupError> {
-    match plan.gaps.is_empty() {
-        true => Ok(*plan),
-        false => Err(BackupError::Gap(plan)),
+fn unless_left_out(plan: Box<RestorePlan>) -> Result<RestorePlan, BackupError> {
+    match (plan.gaps.is_empty(), plan.half_replaced.is_empty()) {
+        (true, true) => Ok(*plan),
+        (true, false) => Err(BackupError::HalfReplaced(plan)),
+        (false, _) => Err(BackupError::Gap(plan)),
     }
 }
 
@@ -138,7 +147,8 @@ pub(super) async fn keep_both(
         imported.renamed = imported.renamed.max(work.plan.renamed);
         let (left, plan) = (work.plan.len(), &work.plan.report);
         if left == 0 {
-            return Ok(imported);
+            imported.omitted_snapshots = plan.omitted_snapshots;
+            return unless_left_out(Box::new(plan.clone())).map(|_| imported);
         }
         // Stop if the last attempt met no obstacle and the store lacks as many records as before,
         // because another attempt would only add copies.
@@ -159,19 +169,12 @@ pub(super) async fn keep_both(
     }
 }
 
-/// Counts the records of a file that are in none of the streams of their family.
+/// Plans a restore, and says what the store lacks.
 pub(super) async fn compare(
     store: &impl Records,
-    mut file: SavedFile,
+    files: Vec<SavedFile>,
     progress: impl Fn(u64, Option<u64>),
 ) -> Result<Compared, BackupError> {
-    // Leave out the superseded events, because racing writers overwrite events in a healthy store.
-    file.fingerprints.superseded.clear();
-    let stored = Stored::read(store, std::slice::from_ref(&file), progress).await?;
-    let missing = plan::missing(&stored, &file);
-    Ok(Compared {
-        missing: missing.values().sum(),
-        streams: missing.into_keys().map(report::shown).collect(),
-        newest: file.newest.and_then(report::time),
-    })
+    let work = plan(store, &Arc::from(files), Winner::Longest, progress).await?;
+    read_blocking(move || Ok(compare::compare(&work))).await
 }

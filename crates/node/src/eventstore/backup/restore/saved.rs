@@ -6,6 +6,7 @@ use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
 
 use crate::eventstore::backup::conflicts::fingerprint;
+use crate::eventstore::backup::continuous::is_marked;
 use crate::eventstore::backup::format::{FormatError, Reader, Record, created};
 use crate::eventstore::backup::input::body_at;
 use crate::eventstore::backup::table::Table;
@@ -23,10 +24,12 @@ pub(in crate::eventstore::backup) struct SavedFile {
     pub(super) offsets: Table,
     /// The time of the newest event, in microseconds since 1970.
     pub(super) newest: Option<i64>,
+    /// Whether it is a file of a continuous backup, and has no mark of a loss.
+    pub(super) follows_store: bool,
 }
 
 impl SavedFile {
-    /// Reads and checks `file` from its position on. `path` only names it.
+    /// Reads and checks `file` from its position on. `path` names it, and leads to its mark.
     pub(in crate::eventstore::backup) fn read(
         path: PathBuf,
         mut file: File,
@@ -44,6 +47,7 @@ impl SavedFile {
         let streams = tables.flat_map(|table| table.streams.values_mut());
         streams.for_each(Vec::shrink_to_fit);
         Ok(SavedFile {
+            follows_store: reader.is_continuous && !is_marked(&path),
             path,
             file,
             start,

@@ -1,152 +1,90 @@
-//! Decides where each snapshot goes. A snapshot follows its history. It does no I/O.
+//! Decides which snapshots a restore deletes, and which it creates. It does no I/O.
+//!
+//! A snapshot does not say which history it describes. So it is created only if its stream has had
+//! just one. A missing snapshot costs a replay, but a wrong one gives the application a wrong state.
 
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::saved::SavedFile;
 use super::stored::Stored;
-use crate::eventstore::backup::conflicts::{conflict_names, family, is_conflict, shared};
+use crate::eventstore::backup::conflicts::{family, is_conflict};
 use crate::eventstore::backup::format::Key;
-use crate::eventstore::backup::table::Table;
 use crate::term::Term;
 
-/// The fingerprints of each stream that a plan changes, as they are afterwards.
-type Changed<'a> = BTreeMap<Term, Cow<'a, [u64]>>;
-
-/// What is equal for a snapshot and its copies: its family, source, version and fingerprint.
-type Identity<'a> = (&'a [u8], Option<&'a Term>, u64, u64);
+/// Commanded's adapter puts this before an aggregate's id, with which its stream's name ends.
+const COMMANDED: &[u8] = b"snapshots-";
 
 #[derive(Default)]
 pub(super) struct SnapshotPlan {
-    /// The stored snapshots to delete, each with the place of its copy unless it has one already.
-    pub(super) moved: Vec<(Key, Option<Key>)>,
-    /// The saved snapshots to create: the index of the file, the offset in it, and the place.
-    pub(super) saved: Vec<(usize, u64, Key)>,
-    /// The number of saved snapshots that get another name although their history keeps its own.
-    pub(super) renamed: u64,
+    /// The stored snapshots to delete, each with its revision.
+    pub(super) deleted: Vec<(Key, u64)>,
+    /// The saved snapshots to create, each with the index of its file and its offset there.
+    pub(super) created: BTreeMap<Key, (usize, u64)>,
+    /// The number of places at which the store will have none of the saved snapshots.
+    pub(super) omitted: u64,
 }
 
-pub(super) fn identity<'a>((key, hash): (&'a Key, &u64)) -> Identity<'a> {
-    (family(&key.stream), key.source.as_ref(), key.version, *hash)
-}
+/// A set of families. It keeps their names reversed, so that it can find them by their ends.
+struct Families(BTreeSet<Vec<u8>>);
 
-/// Returns the snapshots that `table` has under the names of conflict streams.
-fn set_aside(table: &Table) -> BTreeSet<Identity<'_>> {
-    let snapshots = table.snapshots.iter();
-    let aside = snapshots.filter(|(key, _)| is_conflict(&key.stream));
-    aside.map(identity).collect()
-}
-
-/// The store after the writes that are planned so far.
-struct After<'a> {
-    stored: &'a Table,
-    changed: &'a Changed<'a>,
-    snapshots: BTreeMap<Key, u64>,
-    set_aside: BTreeSet<Identity<'a>>,
-}
-
-impl<'a> After<'a> {
-    fn events(&self, stream: &Term) -> &'a [u64] {
-        let changed = self.changed.get(stream);
-        changed.map_or_else(|| self.stored.events(stream), |events| events)
+impl Families {
+    fn of<'a>(streams: impl IntoIterator<Item = &'a Term>) -> Families {
+        Families(streams.into_iter().map(family).map(reversed).collect())
     }
 
-    /// Finds a place for a snapshot of `history`, unless it is set aside already. That is the
-    /// conflict stream with its last event, or else the first name under which its place is free.
-    fn put_aside(&mut self, snapshot: (&'a Key, &u64), history: &[u64]) -> Option<Key> {
-        let (key, hash) = snapshot;
-        if !self.set_aside.insert(identity(snapshot)) {
-            return None;
-        }
-        let last = usize::try_from(key.version).ok();
-        let last = last
-            .and_then(|version| history.get(version))
-            .or(history.last());
-        let names = || conflict_names(family(&key.stream));
-        let existing = names().take_while(|name| !self.events(name).is_empty());
-        let own = existing.filter(|name| last.is_some_and(|last| self.events(name).contains(last)));
-        let place = |stream| Key {
-            stream,
-            ..key.clone()
+    /// Returns whether `snapshot` belongs to one of these families.
+    fn own(&self, snapshot: &Key) -> bool {
+        let name = family(&snapshot.stream);
+        let has_end = |end: Vec<u8>| {
+            let next = self.0.range::<Vec<u8>, _>(&end..).next();
+            next.is_some_and(|name| name.starts_with(&end))
         };
-        let mut places = own.chain(names()).map(place);
-        let target = places.find(|place| !self.snapshots.contains_key(place))?;
-        self.snapshots.insert(target.clone(), *hash);
-        Some(target)
+        let id = name.strip_prefix(COMMANDED);
+        self.0.contains(&reversed(name)) || id.map(reversed).is_some_and(has_end)
     }
 }
 
-/// For each stream of one table, how many of its first events the restored store shares.
-#[derive(Default)]
-struct Forks<'a>(BTreeMap<&'a Term, usize>);
-
-impl<'a> Forks<'a> {
-    /// Returns whether `stream` has all events of `history` that the snapshot at `key` includes.
-    fn fits(&mut self, key: &'a Key, history: &[u64], stream: &[u64]) -> bool {
-        let fork = self.0.entry(&key.stream);
-        let fork = *fork.or_insert_with(|| shared(history, stream));
-        fork == history.len() || fork as u64 > key.version
-    }
+fn reversed(name: &[u8]) -> Vec<u8> {
+    name.iter().rev().copied().collect()
 }
 
-/// Plans all snapshots but those of the families in `left_out`.
+/// Plans the snapshots. The restore replaces events of the streams `replaced`. The streams
+/// `doubtful` get a conflict stream, or are left out.
 pub(super) fn plan<'a>(
     stored: &'a Stored,
     files: &'a [SavedFile],
-    changed: &'a Changed<'a>,
-    left_out: &BTreeSet<&[u8]>,
+    replaced: impl Iterator<Item = &'a Term>,
+    doubtful: impl Iterator<Item = &'a Term>,
 ) -> SnapshotPlan {
-    let (stored, mut plan) = (&stored.fingerprints, SnapshotPlan::default());
-    let mut after = After {
-        stored,
-        changed,
-        snapshots: stored.snapshots.clone(),
-        set_aside: set_aside(stored),
-    };
-    let mut forks = Forks::default();
-    for snapshot @ (key, _) in &stored.snapshots {
-        let history = stored.events(&key.stream);
-        if changed.contains_key(&key.stream) && !forks.fits(key, history, after.events(&key.stream))
-        {
-            plan.moved
-                .push((key.clone(), after.put_aside(snapshot, history)));
-            after.snapshots.remove(key);
+    let replaced = Families::of(replaced);
+    let is_deleted = |key: &Key| !is_conflict(&key.stream) && replaced.own(key);
+    let mut plan = SnapshotPlan::default();
+    let deleted = stored.revisions.iter().filter(|(key, _)| is_deleted(key));
+    plan.deleted
+        .extend(deleted.map(|(key, revision)| (key.clone(), *revision)));
+
+    let saved = files.iter().flat_map(|file| file.offsets.streams.keys());
+    let names = saved.chain(stored.streams.iter().map(|(name, _)| name));
+    let (conflicts, streams): (BTreeSet<_>, _) = names.partition(|name| is_conflict(name));
+    let doubtful = Families::of(conflicts.into_iter().chain(doubtful));
+    // Visit the file with the newest event last, so that its snapshots get the places.
+    let mut files = Vec::from_iter(files.iter().enumerate());
+    files.sort_by_key(|(_, file)| file.newest);
+    let mut is_present = BTreeMap::<&Key, bool>::new();
+    for (index, file) in files {
+        let lacks = |stream: &&Term| file.offsets.events(stream).is_empty();
+        let lacking = Families::of(streams.iter().copied().filter(lacks));
+        for (key, offset) in &file.offsets.snapshots {
+            let is_free = !stored.revisions.contains_key(key);
+            let is_created = is_free && !doubtful.own(key) && !lacking.own(key);
+            if is_created {
+                plan.created.insert(key.clone(), (index, *offset));
+            }
+            let is_same =
+                stored.fingerprints.snapshots.get(key) == file.fingerprints.snapshots.get(key);
+            *is_present.entry(key).or_default() |= is_created || is_same && !is_deleted(key);
         }
     }
-    for (index, file) in files.iter().enumerate() {
-        let table = &file.fingerprints;
-        let (moved, mut forks) = (set_aside(table), Forks::default());
-        for (snapshot @ (key, hash), offset) in
-            table.snapshots.iter().zip(file.offsets.snapshots.values())
-        {
-            if left_out.contains(family(&key.stream)) {
-                continue;
-            }
-            // Skip a snapshot that an earlier restore has moved. The file of a continuous backup
-            // keeps it under its old name, too, beside the events that have replaced its own. Only
-            // a stream with superseded events can have been replaced.
-            let has_moved = table.superseded.contains_key(&key.stream)
-                && !is_conflict(&key.stream)
-                && moved.contains(&identity(snapshot));
-            let is_stored = after.snapshots.get(key) == Some(hash);
-            if has_moved || is_stored || after.set_aside.contains(&identity(snapshot)) {
-                continue;
-            }
-            let history = table.events(&key.stream);
-            let is_fitting = forks.fits(key, history, after.events(&key.stream));
-            let target = if is_fitting && !after.snapshots.contains_key(key) {
-                after.snapshots.insert(key.clone(), *hash);
-                after
-                    .set_aside
-                    .extend(is_conflict(&key.stream).then(|| identity(snapshot)));
-                Some(key.clone())
-            } else {
-                plan.renamed += u64::from(is_fitting);
-                after.put_aside(snapshot, history)
-            };
-            plan.saved
-                .extend(target.map(|target| (index, *offset, target)));
-        }
-    }
+    plan.omitted = is_present.values().filter(|present| !**present).count() as u64;
     plan
 }
