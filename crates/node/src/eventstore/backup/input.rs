@@ -1,13 +1,12 @@
-//! Reads a regular file of either format as an export, any number of times.
+//! Indexes a regular file of either format, and reads it as an export, any number of times.
 
 use std::fs::File;
 use std::io::{self, BufReader, Cursor, Read, Seek as _, SeekFrom};
 use std::os::unix::fs::FileExt as _;
-use std::sync::Arc;
 
 use tokio::task::spawn_blocking;
 
-use super::format::{Counts, Encoder, FormatError, LARGEST, Reader};
+use super::format::{Counts, Encoder, FormatError, LARGEST, Reader, Record};
 use super::table::Table;
 use crate::eventstore::fetch::Limit;
 
@@ -25,7 +24,7 @@ impl Input {
     pub(super) fn open(mut file: File, limit: Limit) -> Result<Input, FormatError> {
         let start = file.stream_position()?;
         let reader = Reader::of_any_version(BufReader::new(&file), limit)?;
-        let index = reader.is_continuous.then(|| Index::of(reader));
+        let index = reader.is_continuous.then(|| Index::of(reader, |_| {}));
         let index = index.transpose()?;
         Ok(Input { file, start, index })
     }
@@ -33,7 +32,7 @@ impl Input {
     /// Checks that the whole file is intact, and returns its counts.
     pub(super) fn check(&self, limit: Limit) -> Result<Counts, FormatError> {
         if let Some(index) = &self.index {
-            return Ok(index.counts);
+            return Ok(index.offsets.counts());
         }
         let mut reader = Reader::within(BufReader::new(self.read()?), limit)?;
         while reader.next()?.is_some() {}
@@ -52,39 +51,43 @@ impl Input {
     }
 }
 
-/// The offsets of the records in a file of a continuous backup, in the order of an export. Of
-/// several records with one key, it has the last.
+/// The offset of each record in a file of either format.
 #[doc(hidden)]
 pub struct Index {
-    offsets: Arc<[u64]>,
-    counts: Counts,
+    pub(super) offsets: Table,
 }
 
 impl Index {
     /// Reads a whole file. This is public only for the fuzzer.
     pub fn read(input: impl Read) -> Result<Index, FormatError> {
-        Index::of(Reader::of_any_version(input, Limit::NONE)?)
+        Index::of(Reader::of_any_version(input, Limit::NONE)?, |_| {})
     }
 
-    fn of(mut reader: Reader<impl Read>) -> Result<Index, FormatError> {
-        let mut table = Table::default();
-        while table.read_next(&mut reader, |_, offset| offset)?.is_some() {}
-        let counts = table.counts();
-        let events = table.streams.into_values().flatten();
-        let offsets = events.chain(table.snapshots.into_values()).collect();
-        Ok(Index { offsets, counts })
+    /// Reads and checks all records, and shows each to `visit`.
+    pub(super) fn of(
+        mut reader: Reader<impl Read>,
+        mut visit: impl FnMut(Record),
+    ) -> Result<Index, FormatError> {
+        let mut offsets = Table::default();
+        while let Some(record) = offsets.read_next(&mut reader, |_, offset| offset)? {
+            visit(record);
+        }
+        offsets.shrink_to_fit();
+        Ok(Index { offsets })
     }
 
-    /// Returns the bytes of an export. `read_at` fills a buffer from an offset of the indexed file.
+    /// Returns the bytes of an export, without the superseded events. `read_at` fills a buffer from
+    /// an offset of the indexed file.
     pub fn export<F>(&self, read_at: F) -> impl Read + use<F>
     where
         F: Fn(&mut [u8], u64) -> io::Result<()>,
     {
         let mut encoder = Encoder::new();
-        encoder.counts = self.counts;
+        encoder.counts = self.offsets.counts();
+        let events = self.offsets.streams.values().flatten();
+        let offsets = events.chain(self.offsets.snapshots.values()).copied();
         Sorted {
-            offsets: self.offsets.clone(),
-            next: 0,
+            offsets: Vec::from_iter(offsets).into_iter(),
             read_at,
             encoder: Some(encoder),
             encoded: Cursor::default(),
@@ -94,9 +97,7 @@ impl Index {
 
 /// Encodes an export record by record, while it is read.
 struct Sorted<F> {
-    offsets: Arc<[u64]>,
-    /// The index in `offsets` of the next record.
-    next: usize,
+    offsets: std::vec::IntoIter<u64>,
     read_at: F,
     /// It is `None` after the end record.
     encoder: Option<Encoder>,
@@ -106,12 +107,10 @@ struct Sorted<F> {
 impl<F: Fn(&mut [u8], u64) -> io::Result<()>> Sorted<F> {
     /// Returns the next record or the end record, and then no bytes.
     fn encode_next(&mut self) -> io::Result<Vec<u8>> {
-        let (Some(encoder), Some(&offset)) = (&mut self.encoder, self.offsets.get(self.next))
-        else {
+        let (Some(encoder), Some(offset)) = (&mut self.encoder, self.offsets.next()) else {
             return Ok(self.encoder.take().map(Encoder::finish).unwrap_or_default());
         };
         encoder.frame(&body_at(&self.read_at, offset)?);
-        self.next += 1;
         Ok(encoder.take())
     }
 }

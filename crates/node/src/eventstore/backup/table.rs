@@ -72,6 +72,10 @@ impl Table {
         Ok(next.inspect(|record| self.insert(&record.key, number(record, offset))))
     }
 
+    pub(super) fn shrink_to_fit(&mut self) {
+        self.streams.values_mut().for_each(Vec::shrink_to_fit);
+    }
+
     pub(super) fn counts(&self) -> Counts {
         Counts {
             streams: self.streams.len() as u64,

@@ -98,10 +98,9 @@ fn a_cut_or_changed_export_fails_and_yields_no_wrong_record() {
 #[test]
 fn a_right_checksum_does_not_excuse_wrong_records() {
     for (frames, reason) in [
-        ("[{event,a,1,x}]", "out of order"),
-        ("[{event,a,0,x},{event,a,2,x}]", "out of order"),
+        ("[{event,a,2,x},{event,a,1,x}]", "out of order"),
         ("[{event,a,0,x},{event,a,0,x}]", "out of order"),
-        ("[{event,a,0,x},{event,b,1,x}]", "out of order"),
+        ("[{event,b,0,x},{event,a,1,x}]", "out of order"),
         ("[{snapshot,s,a,0,x},{event,a,0,x}]", "out of order"),
         ("[{event,{if_name_matches,any,undefined},0,x}]", "not an"),
         ("[{snapshot,94,a,0,x}]", "not an event"),
@@ -186,17 +185,14 @@ fn only_a_torn_last_record_of_a_continuous_backup_is_ignored() {
             }
         }
     }
-    let key = Key::event(&term("a"), 1);
-    let (gap, _) = appended(&[Record {
-        key,
-        value: term("x"),
-    }]);
-    assert!(
-        indexed(&gap)
-            .unwrap_err()
-            .to_string()
-            .contains("before this one is missing")
-    );
+}
+
+#[test]
+fn an_event_after_a_gap_is_read_but_has_no_place_in_a_history() {
+    let (records, end) = decoded(&export_of("a0x a2y b1z"));
+    end.unwrap();
+    assert_eq!(records.len(), 3);
+    assert_eq!(indexed(&appended(&records).0).unwrap(), records[..1]);
 }
 
 #[test]

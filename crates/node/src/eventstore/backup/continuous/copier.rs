@@ -52,7 +52,7 @@ pub(super) struct Copier {
     streams: BTreeMap<Term, Wanted>,
     /// The streams whose last saved event was read in this round.
     checked: BTreeSet<Term>,
-    /// Whether the file has got a superseded event in this round.
+    /// Whether an event was replaced or carried over in this round.
     pub(super) has_superseded: bool,
     /// For each stream with a gap, the versions after it that were read, or are in `after_gaps`.
     gaps: BTreeMap<Term, BTreeSet<u64>>,
@@ -349,8 +349,12 @@ impl Copier {
         value: Option<Term>,
         now: Moment,
     ) -> Result<(), Failure> {
-        let is_after_gap = self.after_gaps.remove(&key)
-            && key.version > self.table.events(&key.stream).len() as u64;
+        let length = self.table.events(&key.stream).len() as u64;
+        let is_after_gap = self.after_gaps.remove(&key) && key.version > length;
+        // Carry nothing over to the end of a history, where it would become its next event.
+        if key.version == length {
+            self.carried.remove(&key);
+        }
         match (key.source.is_some(), self.table.event(&key), value) {
             (true, _, value) => self.save_snapshot(key, value),
             (false, Some(_), None) => return Err(Failure::Lost(key)),
@@ -404,7 +408,7 @@ impl Copier {
         };
         let hash = fingerprint(&key, &value);
         if !self.table.superseded(&key.stream).contains(&hash) {
-            self.has_superseded |= self.append(&Record { key, value }, hash);
+            self.append(&Record { key, value }, hash);
         }
     }
 

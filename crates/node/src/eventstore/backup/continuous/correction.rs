@@ -2,7 +2,7 @@
 //!
 //! A restore replaces several events of a stream at once. A file that got only some of them would
 //! have a history that the store never had, so they are all read before the first one is written.
-//! Only a restore in several pieces replaces more than that, and the file then follows page by page.
+//! Only a restore in several pieces changes too many for that. The file then follows page by page.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -353,8 +353,8 @@ impl<D: Disk> Follower<D> {
         // Go on if a mark cannot be written, because the count of missing events does not need it.
         let refreshed = self.older.refresh(&self.directory, &growing);
         let is_usable = |current: &&mut Copier| {
-            // Wait for the next round after an event was superseded. If a restore has moved it, that
-            // round finds it in its conflict stream, so it does not count as overwritten.
+            // Wait for the next round after an event was superseded. If a restore has moved it,
+            // that round finds it in its conflict stream, so it does not count as overwritten.
             let is_busy = current.is_behind() || current.is_carrying() || current.has_superseded;
             current.is_complete && !is_busy && current.file.is_flushed()
         };

@@ -1,9 +1,12 @@
 //! Runs a follower against a model of a store, with real files, in virtual time.
 
-mod generated;
+mod gaps;
+mod histories;
 mod model;
 mod records;
+mod restore_histories;
 mod restores;
+mod snapshots;
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -82,6 +85,10 @@ impl World {
         self.settle();
     }
 
+    fn directory(&self) -> PathBuf {
+        self.parent.path().to_owned()
+    }
+
     fn path(&self, name: &str) -> PathBuf {
         self.parent.path().join("s").join(name)
     }
@@ -119,7 +126,7 @@ impl World {
 
     /// Runs `restore DIR --replace`.
     fn restore(&mut self) {
-        match self.restore_with(&[self.parent.path().to_owned()], true, &mut |_| true) {
+        match self.restore_with(&[self.directory()], true, &mut |_| true) {
             Err(BackupError::NoFiles(_)) => {}
             result => drop(result.unwrap()),
         }
@@ -367,8 +374,8 @@ fn an_overwritten_event_stays_saved_and_is_not_a_loss() {
             assert_eq!(ids(&world.files()[0]), world.cluster.ids());
             world.wait(DAY);
         }
-        let file = world.open_files().remove(0);
-        assert_eq!(world.compare(file).missing, 0);
+        let compared = world.compare(&[world.directory()]);
+        assert_eq!((compared.is_intact(), compared.overwritten), (true, 1));
         world.import();
         world.settle();
         assert_eq!(world.lacking(), [Some(0), Some(0)], "case {case}");
@@ -394,6 +401,20 @@ fn an_event_that_was_overwritten_while_the_backup_was_down_is_saved_after_its_st
         (world.names().as_str(), world.saved().len()),
         ("1.events", 1410)
     );
+}
+
+#[test]
+fn a_first_event_that_was_overwritten_during_a_stall_is_saved() {
+    for (appends, stall) in [(4100, Duration::ZERO), (0, Duration::from_secs(10))] {
+        let mut world = World::with_events(3);
+        world.wait(Duration::from_secs(60));
+        world.cluster.has_log = false;
+        world.cluster.overwrite("a", 0);
+        world.cluster.append("b", appends);
+        world.wait(stall);
+        assert!(world.saved().is_superset(&world.cluster.ids()));
+        assert_eq!(world.lacking(), [Some(0), Some(1)]);
+    }
 }
 
 #[test]

@@ -173,8 +173,8 @@ impl Piece {
 /// Returns `false` if the stream has changed since it was planned.
 ///
 /// Each command also copies the events that it replaces. If another one follows, it copies the next
-/// event, too. That *seam* is then in both streams, which tells a later plan that the stream is half
-/// replaced.
+/// event, too. That *seam* is then in both streams, which tells a later plan that the stream is
+/// half replaced.
 async fn replace(
     store: &impl Records,
     work: &Arc<Work>,

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use crate::eventstore::backup::conflicts::fingerprint;
 use crate::eventstore::backup::continuous::is_marked;
 use crate::eventstore::backup::format::{FormatError, Reader, Record, created};
-use crate::eventstore::backup::input::body_at;
+use crate::eventstore::backup::input::{Index, body_at};
 use crate::eventstore::backup::table::Table;
 use crate::eventstore::backup::writer::Size;
 use crate::eventstore::fetch::Limit;
@@ -36,24 +36,22 @@ impl SavedFile {
         limit: Limit,
     ) -> Result<SavedFile, FormatError> {
         let start = file.stream_position()?;
-        let mut reader = Reader::of_any_version(BufReader::new(&file), limit)?;
-        let (mut fingerprints, mut offsets) = (Table::default(), Table::default());
-        let mut newest = None;
-        while let Some(Record { key, value }) = offsets.read_next(&mut reader, |_, at| at)? {
+        let reader = Reader::of_any_version(BufReader::new(&file), limit)?;
+        let follows_store = reader.is_continuous && !is_marked(&path);
+        let (mut fingerprints, mut newest) = (Table::default(), None);
+        let Index { offsets } = Index::of(reader, |Record { key, value }| {
             fingerprints.insert(&key, fingerprint(&key, &value));
             newest = newest.max(created(&value).filter(|_| key.source.is_none()));
-        }
-        let tables = [&mut fingerprints, &mut offsets].into_iter();
-        let streams = tables.flat_map(|table| table.streams.values_mut());
-        streams.for_each(Vec::shrink_to_fit);
+        })?;
+        fingerprints.shrink_to_fit();
         Ok(SavedFile {
-            follows_store: reader.is_continuous && !is_marked(&path),
             path,
             file,
             start,
             fingerprints,
             offsets,
             newest,
+            follows_store,
         })
     }
 

@@ -1,7 +1,7 @@
 //! Decides which snapshots a restore deletes, and which it creates. It does no I/O.
 //!
 //! A snapshot does not say which history it describes. So it is created only if its stream has had
-//! just one. A missing snapshot costs a replay, but a wrong one gives the application a wrong state.
+//! just one. A missing snapshot costs a replay, but a wrong one gives a wrong state.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -14,6 +14,7 @@ use super::super::files::Disk;
 use super::super::leader::{Leader, Logged, Pushed, Revision};
 use crate::eventstore::backup::error::BackupError;
 use crate::eventstore::backup::format::{Key, Record};
+use crate::eventstore::backup::gaps::{Gap, Gaps};
 use crate::eventstore::backup::requests::Listing;
 use crate::eventstore::error::StoreError;
 use crate::eventstore::records::{as_map, map, utf8};
@@ -24,6 +25,8 @@ use crate::term::Term;
 pub(super) struct Side {
     server: i64,
     streams: BTreeMap<Term, Vec<i64>>,
+    /// The events that come after a gap.
+    after_gaps: BTreeMap<Key, i64>,
     /// The id and the revision of each snapshot.
     snapshots: BTreeMap<Key, (i64, u64)>,
     /// The event that each Raft entry has written.
@@ -39,7 +42,10 @@ impl Side {
                 .is_some_and(|own| own.starts_with(ids))
         };
         let has_snapshot = |(key, snapshot)| self.snapshots.get(key) == Some(snapshot);
-        earlier.streams.iter().all(has_events) && earlier.snapshots.iter().all(has_snapshot)
+        let has_event = |(key, id)| self.after_gaps.get(key) == Some(id);
+        earlier.streams.iter().all(has_events)
+            && earlier.after_gaps.iter().all(has_event)
+            && earlier.snapshots.iter().all(has_snapshot)
     }
 }
 
@@ -65,6 +71,10 @@ pub(super) struct Cluster {
     /// The event behind which each one was appended, and the one that each has overwritten.
     predecessors: BTreeMap<i64, i64>,
     originals: BTreeMap<i64, i64>,
+    /// The last event of its stream at the time of each snapshot.
+    described: BTreeMap<i64, Option<i64>>,
+    /// The most events that one command replaces.
+    pub(super) most_swaps: usize,
     pub(super) compactions: u32,
     pub(super) is_listing_too_large: bool,
     pub(super) listings: u32,
@@ -75,6 +85,7 @@ impl Cluster {
     pub(super) fn new() -> Cluster {
         Cluster {
             has_log: true,
+            most_swaps: 1000,
             ..Cluster::default()
         }
     }
@@ -104,8 +115,32 @@ impl Cluster {
                 .get(&stream.into())
                 .and_then(|ids| ids.last());
             self.predecessors.extend(last.map(|last| (id, *last)));
-            self.push(stream.into(), id);
+            // ExESDB takes the number of events for the version, also in a stream with a gap.
+            self.put_id(&Key::event(&stream.into(), self.length(&stream.into())), id);
         }
+    }
+
+    /// Writes an event that leaves a gap of `width` versions.
+    pub(super) fn leave_gap(&mut self, stream: &str, width: u64) {
+        let (id, version) = (self.next(), self.length(&stream.into()) + width);
+        self.put_id(&Key::event(&stream.into(), version), id);
+    }
+
+    pub(super) fn gaps(&self) -> Gaps {
+        let mut gaps = Gaps::new();
+        for key in self.side.after_gaps.keys() {
+            let (missing, later) = (self.history(&key.stream).len() as u64, Vec::new());
+            let gap = gaps.entry(key.stream.clone());
+            gap.or_insert(Gap { missing, later })
+                .later
+                .push(key.version);
+        }
+        gaps
+    }
+
+    /// Returns the ids of a stream, up to its gap if it has one.
+    pub(super) fn history(&self, stream: &Term) -> &[i64] {
+        self.side.streams.get(stream).map_or(&[], Vec::as_slice)
     }
 
     pub(super) fn overwrite(&mut self, stream: &str, version: usize) {
@@ -128,16 +163,35 @@ impl Cluster {
 
     /// Stores or replaces the snapshot of the last event of `stream`, and returns its id.
     pub(super) fn snapshot(&mut self, stream: &str) -> i64 {
+        self.snapshot_as(stream, stream)
+    }
+
+    /// Does the same, but under another name.
+    pub(super) fn snapshot_as(&mut self, stream: &str, name: &str) -> i64 {
+        let history = self.history(&stream.into());
+        let (last, version) = (history.last().copied(), history.len().saturating_sub(1));
         let key = Key {
             source: Some("sum".into()),
-            ..Key::event(
-                &stream.into(),
-                self.length(&stream.into()).saturating_sub(1),
-            )
+            ..Key::event(&name.into(), version as u64)
         };
         let id = self.next();
+        self.described.insert(id, last);
         self.put_id(&key, id);
         id
+    }
+
+    /// Returns the snapshots that describe an event which `stream_of` their name does not have at
+    /// their version, apart from overwrites.
+    pub(super) fn wrong_snapshots(&self, stream_of: impl Fn(&str) -> Term) -> Vec<i64> {
+        let is_wrong = |(key, (id, _)): &(&Key, &(i64, u64))| {
+            let history = self.history(&stream_of(utf8(&key.stream).unwrap()));
+            let stored = history.get(key.version as usize).copied();
+            let [stored, described] =
+                [stored, self.described[id]].map(|id| id.map(|id| self.original(id)));
+            described.is_some() && stored != described
+        };
+        let wrong = self.side.snapshots.iter().filter(is_wrong);
+        wrong.map(|(_, (id, _))| *id).collect()
     }
 
     /// Creates or replaces a record, and checks that an event names its place.
@@ -151,8 +205,12 @@ impl Cluster {
             let revision = self.revision(key) + 1;
             self.side.snapshots.insert(key.clone(), (id, revision));
             self.side.log.push(None);
-        } else if key.version == self.length(&key.stream) {
+        } else if key.version == self.history(&key.stream).len() as u64 {
             self.push(key.stream.clone(), id);
+        } else if key.version > self.history(&key.stream).len() as u64 {
+            self.side.streams.entry(key.stream.clone()).or_default();
+            self.side.after_gaps.insert(key.clone(), id);
+            self.side.log.push(Some(key.clone()));
         } else {
             self.side.streams.get_mut(&key.stream).unwrap()[key.version as usize] = id;
             self.side.log.push(Some(key.clone()));
@@ -182,10 +240,12 @@ impl Cluster {
 
     /// Returns the id of each event, as often as the store has it.
     pub(super) fn all_ids(&self) -> Vec<i64> {
-        self.side.streams.values().flatten().copied().collect()
+        let ids = self.side.streams.values().flatten();
+        ids.chain(self.side.after_gaps.values()).copied().collect()
     }
 
-    /// Returns `STREAM:IDS` for each stream, and `STREAM@VERSION:ID` for each snapshot.
+    /// Returns `STREAM:IDS` for each stream, `STREAM+VERSION:ID` for each event after a gap, and
+    /// `STREAM@VERSION:ID` for each snapshot.
     pub(super) fn shown(&self) -> String {
         let name = |stream| utf8(stream).unwrap();
         let streams = self.side.streams.iter().map(|(stream, ids)| {
@@ -195,11 +255,14 @@ impl Cluster {
         let snapshots = self.side.snapshots.iter();
         let snapshots =
             snapshots.map(|(key, (id, _))| format!("{}@{}:{id}", name(&key.stream), key.version));
-        Vec::from_iter(streams.chain(snapshots)).join(" ")
+        let later = self.side.after_gaps.iter();
+        let later = later.map(|(key, id)| format!("{}+{}:{id}", name(&key.stream), key.version));
+        Vec::from_iter(streams.chain(later).chain(snapshots)).join(" ")
     }
 
     pub(super) fn length(&self, stream: &Term) -> u64 {
-        self.side.streams.get(stream).map_or(0, Vec::len) as u64
+        let later = self.side.after_gaps.keys();
+        (self.history(stream).len() + later.filter(|key| key.stream == *stream).count()) as u64
     }
 
     /// Returns a number that changes when the record is replaced, and 0 if there is none.
@@ -231,7 +294,7 @@ impl Cluster {
         let (streams, snapshots) = (self.side.streams.iter(), self.side.snapshots.iter());
         Listing {
             streams: streams
-                .map(|(name, ids)| (name.clone(), ids.len() as u64))
+                .map(|(name, _)| (name.clone(), self.length(name)))
                 .collect(),
             snapshots: snapshots
                 .map(|(key, (_, revision))| (key.clone(), *revision))
@@ -257,12 +320,10 @@ impl Cluster {
     fn id(&self, key: &Key) -> Option<i64> {
         match key.source {
             Some(_) => self.side.snapshots.get(key).map(|(id, _)| *id),
-            None => self
-                .side
-                .streams
-                .get(&key.stream)?
-                .get(key.version as usize)
-                .copied(),
+            None => {
+                let id = self.history(&key.stream).get(key.version as usize);
+                id.or(self.side.after_gaps.get(key)).copied()
+            }
         }
     }
 }
@@ -304,6 +365,11 @@ impl Leader for Cluster {
             values if values.is_empty() => Err(StoreError::TooLarge("too large".to_owned())),
             values => Ok(values),
         }
+    }
+
+    fn gap(&mut self, stream: &Term) -> Result<Option<Gap>, StoreError> {
+        self.request()?;
+        Ok(self.gaps().remove(stream))
     }
 
     fn logged(&mut self, indexes: RangeInclusive<i64>) -> Logged {

@@ -6,7 +6,9 @@ use std::path::PathBuf;
 
 use super::World;
 use crate::eventstore::backup::error::BackupError;
-use crate::eventstore::backup::format::{Encoder, Key, Record};
+use crate::eventstore::backup::export::export;
+use crate::eventstore::backup::format::{Key, Record};
+use crate::eventstore::backup::gaps::Gaps;
 use crate::eventstore::backup::import::Imported;
 use crate::eventstore::backup::paths::Swap;
 use crate::eventstore::backup::report::{Compared, RestorePlan};
@@ -32,6 +34,14 @@ impl Client<'_> {
 impl Records for Client<'_> {
     fn limit(&self) -> Limit {
         Limit::NONE
+    }
+
+    fn most_swaps(&self) -> usize {
+        self.0.borrow().0.cluster.most_swaps
+    }
+
+    async fn gaps(&self, _: Option<&Term>) -> Result<Gaps, StoreError> {
+        self.request(|world| world.cluster.gaps())
     }
 
     async fn list(&self) -> Result<Listing, StoreError> {
@@ -76,7 +86,7 @@ impl Records for Client<'_> {
         swaps: &[Swap],
         length: u64,
     ) -> Result<bool, StoreError> {
-        assert!(copies.len() <= swaps.len() && swaps.len() <= 1000);
+        assert!(copies.len() <= swaps.len() + 1 && swaps.len() <= self.most_swaps());
         self.request(|World { cluster, .. }| {
             let is_unchanged = |swap: &Swap| {
                 let key = &swap.new.key;
@@ -112,25 +122,25 @@ fn block_on<T>(future: impl Future<Output = T>) -> T {
     runtime.unwrap().block_on(future)
 }
 
-fn saved(file: File) -> SavedFile {
-    SavedFile::read(PathBuf::new(), file, Limit::NONE).unwrap()
-}
-
 impl World {
     /// Exports the store to a new file.
     pub(super) fn export(&mut self) -> PathBuf {
-        let (listing, mut encoder) = (self.cluster.listing(), Encoder::new());
-        let events = listing.streams.iter().flat_map(|(stream, length)| {
-            (0..*length).map(move |version| Key::event(stream, version))
-        });
-        for key in events.chain(listing.snapshots.into_iter().map(|(key, _)| key)) {
-            let value = self.cluster.value(&key).unwrap();
-            encoder.add(&Record { key, value }).unwrap();
-        }
+        let (bytes, _) = self.export_with(&mut |_| true).unwrap();
         let count = fs::read_dir(&self.parent).unwrap().count();
         let path = self.parent.path().join(format!("export-{count}"));
-        fs::write(&path, encoder.finish()).unwrap();
+        fs::write(&path, bytes).unwrap();
         path
+    }
+
+    /// Returns an export, and its warnings.
+    pub(super) fn export_with(
+        &mut self,
+        between: Between<'_>,
+    ) -> Result<(Vec<u8>, Vec<String>), BackupError> {
+        let (client, warnings) = (Client(RefCell::new((self, between))), RefCell::new(vec![]));
+        let warn = |message: &str| warnings.borrow_mut().push(message.to_owned());
+        let (bytes, _) = block_on(export(&client, || Ok(()), Vec::new(), |_, _| {}, warn))?;
+        Ok((bytes, warnings.into_inner()))
     }
 
     pub(super) fn restore_with(
@@ -156,12 +166,14 @@ impl World {
         between: Between<'_>,
     ) -> Result<Imported, BackupError> {
         let client = Client(RefCell::new((self, between)));
-        block_on(restore::keep_both(&client, saved(file), |_, _| {}))
+        let file = SavedFile::read(PathBuf::new(), file, Limit::NONE).unwrap();
+        block_on(restore::keep_both(&client, file, |_, _| {}))
     }
 
-    pub(super) fn compare(&mut self, file: File) -> Compared {
+    pub(super) fn compare(&mut self, paths: &[PathBuf]) -> Compared {
+        let files = restore::read_files(paths, "s", Limit::NONE).unwrap();
         let between = &mut |_: &mut World| true;
         let client = Client(RefCell::new((self, between as Between<'_>)));
-        block_on(restore::compare(&client, saved(file), |_, _| {})).unwrap()
+        block_on(restore::compare(&client, files, |_, _| {})).unwrap()
     }
 }

@@ -1,24 +1,19 @@
-//! Checks the rules of a restore, one by one and in generated histories.
+//! Checks the rules of a restore one by one.
 
-use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use rand::rngs::StdRng;
-use rand::{RngExt as _, SeedableRng as _};
-
-use super::generated::kept;
 use super::model::id_of;
-use super::{DAY, World, all_ids, all_records};
-use crate::eventstore::backup::conflicts::is_conflict;
+use super::restore_histories::check;
+use super::{World, all_records};
 use crate::eventstore::backup::error::BackupError;
 use crate::eventstore::backup::format::{Key, Record};
-use crate::eventstore::backup::report::RestorePlan;
+use crate::eventstore::backup::report::{Exclusion, RestorePlan};
 
 impl World {
     /// Describes the store, and the records of each file in their order.
-    fn shown(&self) -> String {
+    pub(super) fn shown(&self) -> String {
         let shown = |Record { key, value }| format!("{}={}", key, id_of(&value));
         let files = self.open_files().into_iter();
         let files = files.map(|file| Vec::from_iter(all_records(file).into_iter().map(shown)));
@@ -26,12 +21,12 @@ impl World {
         format!("{store}\n{}: {files:?}", self.names())
     }
 
-    fn restore_files(&mut self, paths: &[PathBuf]) -> RestorePlan {
+    pub(super) fn restore_files(&mut self, paths: &[PathBuf]) -> RestorePlan {
         self.restore_with(paths, true, &mut |_| true).unwrap()
     }
 
     /// Returns the plan of a restore that lacks `--replace`, and checks that nothing has changed.
-    fn refusal(&mut self, paths: &[PathBuf]) -> RestorePlan {
+    pub(super) fn refusal(&mut self, paths: &[PathBuf]) -> RestorePlan {
         let before = self.cluster.shown();
         match self.restore_with(paths, false, &mut |_| true) {
             Err(BackupError::NeedsReplace(plan)) if self.cluster.shown() == before => *plan,
@@ -41,7 +36,7 @@ impl World {
 
     /// Appends `saved` events to the stream `a`, exports and erases the store, and appends `late`
     /// ones. Their ids begin with 1, and the erasure takes one id.
-    fn erased(saved: usize, late: usize) -> (World, [PathBuf; 1]) {
+    pub(super) fn erased(saved: usize, late: usize) -> (World, [PathBuf; 1]) {
         let mut world = World::new();
         world.cluster.append("a", saved);
         let export = world.export();
@@ -90,7 +85,58 @@ fn a_restore_that_only_extends_streams_needs_no_flag() {
     assert_eq!(world.cluster.compactions, 1);
     let empty = [World::new()].map(|mut empty| fs::read(empty.export()).unwrap());
     fs::write(&export[0], &empty[0]).unwrap();
-    assert_eq!(world.restore_files(&export), RestorePlan::default());
+    let nothing = RestorePlan {
+        unsaved_events: 5000,
+        ..RestorePlan::default()
+    };
+    assert_eq!(world.restore_files(&export), nothing);
+    let error = world.restore_with(&[], true, &mut |_| true).unwrap_err();
+    assert!(matches!(error, BackupError::NoPaths), "{error}");
+}
+
+#[test]
+fn a_store_with_unsaved_events_is_written_only_with_the_flag() {
+    let mut world = World::new();
+    world.cluster.append("a", 1);
+    let copy = world.cluster.side.clone();
+    world.cluster.append("a", 2);
+    world.cluster.append("new", 1);
+    let staging = [world.export()];
+    world.cluster.side = copy;
+    world.cluster.append("live", 2);
+    let plan = world.refusal(&staging);
+    let counts = [plan.unsaved_events, plan.new_streams, plan.extended_streams];
+    assert_eq!(counts, [2, 1, 1]);
+    let message = BackupError::NeedsReplace(Box::new(plan)).to_string();
+    assert!(message.contains("no file has") && message.contains("`replace(true)`"));
+    let both = [staging[0].clone(), world.export()];
+    world.restore_with(&both, false, &mut |_| true).unwrap();
+    world.restore_with(&staging, false, &mut |_| true).unwrap();
+}
+
+#[test]
+fn an_event_counts_as_saved_also_after_it_has_moved() {
+    let (mut world, [saved]) = World::erased(3, 1);
+    let paths = [saved, world.export()];
+    assert_eq!(world.restore_files(&paths).unsaved_events, 0);
+    assert_eq!(world.restore_files(&paths).unsaved_events, 0);
+    assert_eq!(world.restore_files(&paths[..1]).unsaved_events, 1);
+}
+
+#[test]
+fn the_plan_says_why_a_longer_history_loses() {
+    let mut world = World::new();
+    world.cluster.append("a", 1);
+    let older = [world.export()];
+    world.cluster.append("a", 5);
+    let complete = [world.export()];
+    world.cluster.erase();
+    world.cluster.append("a", 2);
+    assert_eq!(world.restore_files(&older).conflicts[0].exclusion, None);
+    let plan = world.refusal(&complete);
+    assert_eq!(plan.conflicts[0].exclusion, Some(Exclusion::SetAside));
+    let message = BackupError::NeedsReplace(Box::new(plan)).to_string();
+    assert!(message.contains("histories of [\"a\"];"), "{message}");
 }
 
 #[test]
@@ -109,17 +155,96 @@ fn a_history_that_was_set_aside_does_not_compete_again() {
 }
 
 #[test]
-fn a_replacement_that_is_larger_than_an_append_leaves_the_name_to_the_store() {
-    for (late, length, is_too_large) in [(1000, 1500, false), (1001, 1001, true)] {
-        let (mut world, export) = World::erased(1500, late);
-        assert_eq!(
-            world.refusal(&export).conflicts[0].is_too_large,
-            is_too_large
-        );
+fn a_history_gets_its_name_after_any_number_of_late_events() {
+    for late in [1000, 1001, 2500] {
+        let (mut world, export) = World::erased(2500, late);
         world.restore_files(&export);
-        assert_eq!(world.cluster.length(&"a".into()), length);
-        assert_eq!(world.cluster.all_ids().len(), 1500 + late);
+        assert!(
+            world
+                .cluster
+                .history(&"a".into())
+                .iter()
+                .copied()
+                .eq(1..=2500)
+        );
+        assert_eq!(world.cluster.length(&"a.conflict-1".into()), late as u64);
+        check(&world);
     }
+}
+
+#[test]
+fn a_replacement_in_pieces_is_finished_or_refused_after_each_interruption() {
+    let mut refusals = 0;
+    for (last, writes) in (0..16).flat_map(|last| [(last, 0), (last, 2), (last, 3)]) {
+        let ((mut world, export), mut requests) = (World::erased(9, 7), 0..last);
+        world.cluster.most_swaps = 2;
+        let _ = world.restore_with(&export, true, &mut |_| requests.next().is_some());
+        let is_finished = world.cluster.length(&"a".into()) == 9;
+        assert_eq!(world.compare(&export).is_intact(), is_finished);
+        let has_seam = world.cluster.all_ids().len() > world.cluster.ids().len();
+        world.cluster.append("a", writes);
+        let before = world.cluster.shown();
+        if has_seam {
+            let imported = world.keep_both(File::open(&export[0]).unwrap(), &mut |_| true);
+            assert!(matches!(imported, Err(BackupError::HalfReplaced(_))));
+        }
+        let result = world.restore_with(&export, true, &mut |_| true);
+        if has_seam && writes > 2 {
+            assert!(matches!(result, Err(BackupError::HalfReplaced(_))));
+            assert_eq!(world.compare(&export).half_replaced, ["a"]);
+            assert_eq!(world.cluster.shown(), before);
+            let both = [export[0].clone(), world.export()];
+            world.cluster.erase();
+            let plan = world.restore_files(&both);
+            assert_eq!(plan.conflicts[0].exclusion, Some(Exclusion::HalfReplaced));
+            refusals += 1;
+        } else {
+            result.unwrap();
+        }
+        check(&world);
+        assert!(world.compare(&export).is_intact());
+        assert_eq!(world.cluster.ids().len(), 16 + writes);
+        assert!(!has_seam || !world.cluster.shown().contains("conflict-2"));
+    }
+    assert_eq!(refusals, 3);
+}
+
+/// More than 1,000 changed events once counted as a loss, and so did a new leader's last event.
+#[test]
+fn the_backup_reports_no_loss_for_the_events_that_a_restore_moves() {
+    // The backup runs after every so many requests of the restore.
+    for (period, has_log, elects) in [
+        (1, true, false),
+        (23, true, false),
+        (23, false, false),
+        (usize::MAX, true, false),
+        (usize::MAX, true, true),
+    ] {
+        let ((mut world, export), mut requests) = (World::erased(2600, 2500), 1..);
+        world.cluster.has_log = has_log;
+        world.settle();
+        let between = &mut |world: &mut World| {
+            if requests.next().unwrap() % period == 0 {
+                world.round().unwrap();
+                assert!(!world.lacking().iter().any(|count| *count > Some(0)));
+            }
+            true
+        };
+        world.restore_with(&export, true, between).unwrap();
+        elects.then(|| world.cluster.elect());
+        world.settle();
+        assert_eq!(world.names(), "1.events", "{period} {has_log} {elects}");
+        assert_eq!(world.lacking(), [Some(0); 2]);
+        check(&world);
+    }
+}
+
+#[test]
+fn many_changed_events_that_no_restore_has_moved_are_a_loss() {
+    let mut world = World::with_events(1100);
+    (0..1100).for_each(|version| world.cluster.overwrite("a", version));
+    world.settle();
+    assert_eq!(world.names(), "1.events 1.lost 2.events");
 }
 
 #[test]
@@ -141,8 +266,8 @@ fn a_stream_that_changes_after_the_plan_is_left_as_it_is() {
         |world| world.cluster.overwrite("a", 1),
     ];
     for (change, expected) in changes.into_iter().zip(["a:7,8,9", "a:7,9"]) {
-        // The requests are a listing, a read, the revisions, another read, and the replacement.
-        for request in 2..5 {
+        // The requests are two listings, a read, the revisions, another read, and the replacement.
+        for request in 3..6 {
             let (mut world, export) = World::erased(5, 2);
             let mut requests = 0..;
             let result = world.restore_with(&export, true, &mut |world| {
@@ -160,58 +285,35 @@ fn a_stream_that_changes_after_the_plan_is_left_as_it_is() {
 
 #[test]
 fn an_erasure_while_the_store_is_read_is_not_taken_for_a_gap() {
-    for late in 0..4 {
-        // The requests are a listing, a read, and then those that confirm a gap.
+    // The requests are two listings and a read.
+    for request in 1..3 {
         let mut world = World::new();
         world.cluster.append("a", 3);
         let (export, mut requests) = ([world.export()], 0..);
         let result = world.restore_with(&export, true, &mut |world| {
-            match requests.next() {
-                Some(1) => drop(world.cluster.erase()),
-                Some(2) => world.cluster.append("a", late),
-                _ => {}
-            }
+            (requests.next() == Some(request)).then(|| world.cluster.erase());
             true
         });
         assert!(matches!(result, Err(BackupError::Reset(_))), "{result:?}");
-        assert_eq!(world.cluster.all_ids().len(), late);
+        assert_eq!(world.cluster.shown(), "");
     }
-}
-
-#[test]
-fn a_snapshot_follows_its_history() {
-    let mut world = World::new();
-    world.cluster.append("a", 1);
-    world.cluster.snapshot("a");
-    let fork = world.cluster.side.clone();
-    world.cluster.append("a", 1);
-    world.cluster.snapshot("a");
-    world.cluster.append("a", 1);
-    let export = [world.export()];
-    world.cluster.side = fork;
-    world.cluster.append("a", 1);
-    world.cluster.snapshot("a");
-    let plan = world.restore_files(&export);
-    assert_eq!((plan.moved_snapshots, plan.restored_snapshots), (1, 1));
-    let expected = "a:1,3,5 a.conflict-1:6 a@0:2 a@1:4 a.conflict-1@1:7";
-    assert_eq!(world.cluster.shown(), expected);
 }
 
 #[test]
 fn an_import_that_keeps_both_copies_only_the_events_that_differ() {
     let mut world = World::new();
     world.cluster.append("a", 4);
-    let export = world.export();
+    let export = [world.export()];
     world.cluster.overwrite("a", 1);
-    let open = || File::open(&export).unwrap();
-    let compared = world.compare(open());
+    let open = || File::open(&export[0]).unwrap();
+    let compared = world.compare(&export);
     assert_eq!((compared.missing, compared.streams), (1, vec!["a".into()]));
     for stored in [1, 0] {
         let imported = world.keep_both(open(), &mut |_| true).unwrap();
         assert_eq!((imported.stored_events, imported.renamed), (stored, 1));
         assert_eq!(world.cluster.shown(), "a:1,5,3,4 a.conflict-1:2");
     }
-    assert_eq!(world.compare(open()).missing, 0);
+    assert_eq!(world.compare(&export).missing, 0);
 }
 
 /// 0.3.0 has put the whole of a differing history into its conflict stream.
@@ -251,141 +353,5 @@ fn a_restore_does_not_splice_the_file_of_the_backup() {
         world.cluster.erase();
         world.restore();
         assert_eq!(world.cluster.shown(), expected, "{saved} {has_log}");
-    }
-}
-
-/// Writes to the store as an application does.
-fn write(world: &mut World, random: &mut StdRng) {
-    let stream = ["a", "b", "c"][random.random_range(0..3)];
-    let length = world.cluster.length(&stream.into()) as usize;
-    match random.random_range(0..10) {
-        0 if length > 0 => world
-            .cluster
-            .overwrite(stream, random.random_range(0..length)),
-        1 | 2 if length > 0 => drop(world.cluster.snapshot(stream)),
-        _ => world.cluster.append(stream, random.random_range(1..4)),
-    }
-}
-
-/// Restores some files, and checks the result. Between the requests, the backup runs, an
-/// application may write, and the command may be killed.
-fn restore_somehow(world: &mut World, exports: &[PathBuf], random: &mut StdRng) {
-    let mut paths = Vec::from_iter(exports.iter().filter(|_| random.random_bool(0.4)).cloned());
-    let mut saved = BTreeSet::from_iter(
-        paths
-            .iter()
-            .flat_map(|path| all_ids(File::open(path).unwrap())),
-    );
-    if !world.files().is_empty() && random.random_bool(0.7) {
-        paths.push(world.parent.path().to_owned());
-        saved.extend(world.saved());
-    }
-    let (may_replace, writes) = (random.random_bool(0.7), random.random_bool(0.2));
-    let (mut requests, only_imports) = (random.random_range(1..40_u32), random.random_bool(0.15));
-    let (before, mut stored) = (world.cluster.side.clone(), world.cluster.ids());
-    let mut between = |world: &mut World| {
-        if writes && random.random_bool(0.2) {
-            world
-                .cluster
-                .append(["a", "b", "c"][random.random_range(0..3)], 1);
-        }
-        if random.random_bool(0.3) {
-            let _ = world.round();
-        }
-        assert!(world.cluster.ids().is_superset(&stored), "an event is lost");
-        stored = world.cluster.ids();
-        requests = requests.saturating_sub(1);
-        requests > 0
-    };
-    let result = match exports.last().filter(|_| only_imports) {
-        Some(export) => {
-            saved = all_ids(File::open(export).unwrap());
-            world
-                .keep_both(File::open(export).unwrap(), &mut between)
-                .map(drop)
-        }
-        None => world
-            .restore_with(&paths, may_replace, &mut between)
-            .map(drop),
-    };
-    match result {
-        Ok(()) => assert!(
-            world.cluster.ids().is_superset(&saved),
-            "an event is not restored"
-        ),
-        Err(BackupError::Store(_)) => {}
-        Err(BackupError::NeedsReplace(_)) if !may_replace => {}
-        Err(BackupError::Unfinished { .. }) if writes => {}
-        Err(error) => panic!("{error}"),
-    }
-    assert!(world.cluster.ids().is_superset(&stored), "an event is lost");
-    let is_unchanged = world.cluster.side.continues(&before);
-    assert!(
-        is_unchanged || may_replace,
-        "a record has changed without --replace"
-    );
-}
-
-fn check(world: &World) {
-    let cluster = &world.cluster;
-    assert_eq!(
-        cluster.all_ids().len(),
-        cluster.ids().len(),
-        "doubled: {}",
-        world.shown()
-    );
-    let stored = cluster.listing().streams.into_iter();
-    let stored =
-        stored.flat_map(|(stream, length)| (0..length).map(move |at| Key::event(&stream, at)));
-    let stored = stored.map(|key| Record {
-        value: cluster.value(&key).unwrap(),
-        key,
-    });
-    for records in [Vec::from_iter(stored)].into_iter().chain(world.files()) {
-        for [before, next] in records.array_windows() {
-            let (before_id, next_id) = (id_of(&before.value), id_of(&next.value));
-            let is_next = next.key.continues(&before.key) && !is_conflict(&next.key.stream);
-            assert!(
-                !is_next || cluster.follows(next_id, before_id),
-                "spliced at {next_id}: {}",
-                world.shown()
-            );
-        }
-    }
-}
-
-#[test]
-fn no_history_of_restores_loses_doubles_or_splices_an_event() {
-    let count = std::env::var("HISTORIES").map_or(100, |count| count.parse().unwrap());
-    for seed in 0..count {
-        println!("seed {seed}");
-        let (mut world, mut random) = (World::new(), StdRng::seed_from_u64(seed));
-        world.cluster.has_log = random.random_bool(0.5);
-        world.cluster.has_pushes = random.random_bool(0.5);
-        world.cluster.listing_duration = Duration::from_millis(random.random_range(0..3) * 10);
-        let (mut exports, mut saved) = (Vec::new(), BTreeSet::new());
-        for _ in 0..60 {
-            match random.random_range(0..24) {
-                0..9 => write(&mut world, &mut random),
-                9 | 10 => drop(world.cluster.erase()),
-                11 => exports.push(world.export()),
-                12..16 => restore_somehow(&mut world, &exports, &mut random),
-                16 => world.restart(),
-                17 => world.now += DAY,
-                18 => world.cluster.elect(),
-                _ => drop(world.round()),
-            }
-            check(&world);
-            let kept = kept(&world);
-            assert!(kept.is_superset(&saved), "the backup has lost an event");
-            saved = kept;
-        }
-        world.wait(Duration::from_secs(30));
-        saved = world.saved();
-        world.restore();
-        world.wait(Duration::from_secs(30));
-        check(&world);
-        assert!(world.cluster.ids().is_superset(&saved));
-        assert_eq!(world.lacking(), [Some(0); 2], "{}", world.shown());
     }
 }

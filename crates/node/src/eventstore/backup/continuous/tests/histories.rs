@@ -10,6 +10,15 @@ use rand::{RngExt as _, SeedableRng as _};
 use super::model::Side;
 use super::{DAY, World, all_ids};
 
+/// Returns `HISTORIES` seeds, or else `count`, from `HISTORIES_FROM` on. It prints each, so the
+/// output of a failed test ends with its seed.
+pub(super) fn seeds(count: u64) -> impl Iterator<Item = u64> {
+    let variable =
+        |name, default| std::env::var(name).map_or(default, |text| text.parse().unwrap());
+    let first: u64 = variable("HISTORIES_FROM", 0);
+    (first..first + variable("HISTORIES", count)).inspect(|seed| println!("seed {seed}"))
+}
+
 /// Returns the ids of the events in all files, also in `restored/`.
 pub(super) fn kept(world: &World) -> BTreeSet<i64> {
     let restored = fs::read_dir(world.path("restored")).into_iter().flatten();
@@ -47,8 +56,7 @@ fn step(world: &mut World, others: &mut Vec<Side>, random: &mut StdRng) {
 
 #[test]
 fn no_history_costs_a_saved_event() {
-    let count = std::env::var("HISTORIES").map_or(150, |count| count.parse().unwrap());
-    for seed in 0..count {
+    for seed in seeds(150) {
         let (mut world, mut random) = (World::new(), StdRng::seed_from_u64(seed));
         world.cluster.has_log = random.random_bool(0.5);
         world.cluster.has_pushes = random.random_bool(0.5);
