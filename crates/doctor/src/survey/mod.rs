@@ -37,6 +37,7 @@ mod reach;
 mod reckon;
 mod secrets;
 mod services;
+mod stream_gaps;
 mod terms;
 mod tls;
 mod traffic;
@@ -44,7 +45,7 @@ mod visit;
 mod visits;
 mod wishes;
 
-use exesdb::{first_events, gateway, logs, losses, stores, stream_gaps, swarm, workers};
+use exesdb::{first_events, gateway, logs, losses, stores, swarm, workers};
 
 pub use cluster::{Refused, Survey};
 pub use connected::{ConnectedPeers, PeerAnswers};

@@ -5,6 +5,5 @@ pub(super) mod gateway;
 pub(super) mod logs;
 pub(super) mod losses;
 pub(super) mod stores;
-pub(super) mod stream_gaps;
 pub(super) mod swarm;
 pub(super) mod workers;

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
 
+use super::gaps::{Cause, Topic};
+use super::peer::Peer;
+use super::services::Services;
 use crate::otp::erpc::{RpcError, Script};
-use crate::survey::gaps::{Cause, Topic};
-use crate::survey::peer::Peer;
-use crate::survey::services::Services;
 use crate::term::{Atom, Term};
 
 /// Asks some of the `nodes`, and adds the answers to their services.
-pub(in crate::survey) async fn ask(mut nodes: Vec<(Peer<'_>, &mut Services)>) {
+pub(super) async fn ask(mut nodes: Vec<(Peer<'_>, &mut Services)>) {
     let mut chosen = BTreeMap::new();
     for (index, (peer, services)) in nodes.iter().enumerate() {
         let replicas = services.replicas.stores.iter();

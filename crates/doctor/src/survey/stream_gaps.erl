@@ -2,5 +2,5 @@
 %% of `Store`. It asks no other node, and fails if the replica does not answer in `Timeout`
 %% milliseconds.
 Streams = {if_name_matches, any, undefined},
-Gaps = (fun() -> script:include("../../../../node/src/eventstore/backup/gaps.erl") end)(),
+Gaps = (fun() -> script:include("../../../node/src/eventstore/backup/gaps.erl") end)(),
 lists:sort([Name || {Name, _} <- Gaps]).
