@@ -9,6 +9,7 @@ use super::gateway::Gateway;
 use super::gossip::Authenticated;
 use super::libraries::Libraries;
 use super::logs;
+use super::losses::KnownStore;
 use super::mnesia::Mnesia;
 use super::node::Examined;
 use super::peer::{Known, Peer, Questions, Unknown};
@@ -21,6 +22,7 @@ use crate::NodeName;
 use crate::cluster::exesdb::Replicas;
 use crate::cluster::exesdb::store::logs::LogWatch;
 use crate::cluster::exesdb::store::workers::WorkerWatch;
+use crate::term::Term;
 
 /// The state of the distributed services on a node, such as Mnesia and ExESDB. A field is empty if
 /// the node did not report it.
@@ -41,6 +43,11 @@ pub struct Services {
     /// Whether it still has the events that were seen in its stores. Only a running node asks for
     /// them, because a visit has seen none before.
     pub(crate) first_events: Holdings,
+    /// The stores that the node remembers, if it is a guest.
+    pub(crate) known_stores: Vec<KnownStore>,
+    /// The streams of each store that lack a version before their last one. Only a visit asks for
+    /// them, and only one replica of each side.
+    pub(crate) streams_with_gap: BTreeMap<String, Vec<Term>>,
     /// Swarm, if it runs there.
     pub(crate) swarm: Known<Option<Swarm>>,
     /// The gateway of ExESDB, if it runs there.
@@ -73,6 +80,8 @@ impl Default for Services {
             logs: Ok(LogWatch::default()),
             workers: Ok(WorkerWatch::default()),
             first_events: Holdings::new(),
+            known_stores: Vec::new(),
+            streams_with_gap: BTreeMap::new(),
             swarm: Ok(None),
             gateway: Ok(None),
             libraries: Ok(Libraries::default()),

@@ -6,6 +6,7 @@ mod continuous;
 mod error;
 mod export;
 pub(super) mod format;
+mod gaps;
 mod import;
 pub(super) mod input;
 mod loss;
@@ -13,6 +14,7 @@ mod paths;
 mod report;
 mod requests;
 mod restore;
+mod save;
 mod table;
 mod target;
 #[cfg(test)]
@@ -22,28 +24,28 @@ mod writer;
 use std::convert::Infallible;
 use std::fmt;
 use std::fs::File;
-use std::io::{self, Read, Write};
+use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-
-use tokio::task::spawn_blocking;
 
 pub use continuous::{BackupDirectory, BackupStatus};
 pub use error::BackupError;
 pub use format::{Counts, FormatError};
 pub use import::Imported;
 pub use loss::Kept;
-pub use report::{Compared, History, RestorePlan, RestoreStage, StreamConflict};
+pub use report::{
+    Compared, ComparedFile, Exclusion, History, RestorePlan, RestoreStage, StreamConflict,
+};
+pub use save::Saved;
 
-use super::error::StoreError;
-use super::sides::OtherSide;
 use super::store::Store;
 use crate::NodeName;
-use crate::term::{Term, from_term};
 use input::{Input, read_blocking};
 use requests::Records as _;
 use restore::{SavedFile, Wait};
-use target::Target;
+
+/// The default of [`Backup::wait`].
+const WAIT: Duration = Duration::from_secs(120);
 
 impl Store {
     /// Prepares an export, an import, a restore or a continuous backup of all streams and
@@ -57,62 +59,22 @@ impl Store {
             allow_incomplete: false,
             keep_both: false,
             wait: Wait {
-                limit: Duration::from_secs(120),
+                limit: WAIT,
                 protects: true,
                 is_alone: false,
             },
             progress: Box::new(|_, _| {}),
             stage: None,
+            warning: Box::new(|message| crate::log!(warn, "{message}")),
         }
     }
-}
-
-/// The result of [`Backup::save`].
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Saved {
-    /// The number of exported streams, events and snapshots.
-    pub counts: Counts,
-    /// The file that was at the path before, if it was kept.
-    pub kept: Option<Kept>,
-}
-
-impl Saved {
-    /// Turns this result into an error if there is another side.
-    fn unless(self, other_side: Option<OtherSide>) -> Result<Saved, BackupError> {
-        match other_side {
-            None => Ok(self),
-            Some(other) => Err(BackupError::OtherSide {
-                counts: self.counts,
-                kept: self.kept,
-                reason: other.to_string(),
-                is_starting: matches!(other, OtherSide::Starting(_)),
-            }),
-        }
-    }
-
-    /// Turns this result into an error if it is the export of an `unapplied` replica.
-    fn unless_unapplied(self, unapplied: Option<NodeName>) -> Result<Saved, BackupError> {
-        match unapplied {
-            None => Ok(self),
-            Some(node) => Err(BackupError::Unapplied {
-                counts: self.counts,
-                kept: self.kept,
-                node,
-            }),
-        }
-    }
-}
-
-/// The part of `ra:key_metrics/1` that shows whether a replica has applied its log.
-#[derive(serde::Deserialize)]
-struct LogIndexes {
-    last_applied: i64,
-    last_index: i64,
 }
 
 /// Exports or imports the events and snapshots of a store, exactly as they are stored. The time
 /// limit of the [`Store`] applies to each request, not to the whole operation.
+///
+/// An operation fails with [`BackupError::UnusedSetting`] if it would ignore a setting that is not
+/// at its default. That does not apply to callbacks, or to [`Backup::follow`].
 ///
 /// ```no_run
 /// # use beamlink::eventstore::Store;
@@ -137,6 +99,7 @@ pub struct Backup<'a> {
     wait: Wait,
     progress: Box<dyn Fn(u64, Option<u64>) + Send + Sync + 'a>,
     stage: Option<Box<dyn Fn(RestoreStage) + Send + Sync + 'a>>,
+    warning: Box<dyn Fn(&str) + Send + Sync + 'a>,
 }
 
 impl<'a> Backup<'a> {
@@ -144,7 +107,8 @@ impl<'a> Backup<'a> {
     /// export is complete. The old file is [kept](Kept) under another name unless it is empty, or
     /// is an intact export whose events are all in the new one.
     ///
-    /// It also lets [`Backup::restore`] move a history to a conflict stream.
+    /// It also lets [`Backup::restore`] move a history to a conflict stream, and write to a store
+    /// that has events which no file has.
     pub fn replace(self, replace: bool) -> Backup<'a> {
         Backup { replace, ..self }
     }
@@ -161,7 +125,6 @@ impl<'a> Backup<'a> {
 
     /// Exports the replica on `node` instead of the leader's. This works on any side of a split
     /// store, and even without a leader. The replica of a follower may lack the newest events.
-    /// Imports ignore this setting.
     ///
     /// ```no_run
     /// # use beamlink::eventstore::{BackupError, Store};
@@ -201,24 +164,39 @@ impl<'a> Backup<'a> {
     ///
     /// The stream stays as it is. Each saved event that is neither there nor in one of its conflict
     /// streams is appended to `STREAM.conflict-N`, with a new number. That includes the events
-    /// which a continuous backup has kept after they were overwritten. The input must be a regular
-    /// file.
+    /// which a continuous backup has kept after they were overwritten, and those after a gap. It
+    /// leaves out the snapshots of such streams. The input must be a regular file.
+    ///
+    /// The import fails at its end with [`BackupError::Gap`] or [`BackupError::HalfReplaced`] if it
+    /// had to leave out a stream.
     pub fn keep_both(self, keep_both: bool) -> Backup<'a> {
         Backup { keep_both, ..self }
     }
 
-    /// Returns the store from which an export reads.
-    fn source(&self) -> Result<Store, StoreError> {
-        let sides = self.store.last_health().sides;
-        match self.replica.clone() {
-            Some(node) if !sides.iter().any(|side| side.nodes.contains(&node)) => {
-                Err(StoreError::failed(&node, "it does not run the store"))
-            }
-            replica => Ok(Store {
-                replica,
-                ..self.store.clone()
-            }),
+    /// Fails if a setting is neither among those that `operation` uses, nor at its default.
+    fn check_settings(&self, operation: &'static str, used: &[&str]) -> Result<(), BackupError> {
+        let settings = [
+            ("replace", self.replace),
+            ("fail_on_loss", self.fail_on_loss),
+            ("replica_of", self.replica.is_some()),
+            ("allow_incomplete", self.allow_incomplete),
+            ("keep_both", self.keep_both),
+            ("wait", self.wait.limit != WAIT),
+            ("alone", self.wait.is_alone),
+            ("protect_exesdb", !self.wait.protects),
+        ];
+        let mut settings = settings.into_iter();
+        match settings.find(|(name, is_set)| *is_set && !used.contains(name)) {
+            Some((setting, _)) => Err(BackupError::UnusedSetting { operation, setting }),
+            None => Ok(()),
         }
+    }
+
+    /// Calls `report` with a human-readable message if an export finds a stream with a gap. By
+    /// default, that is logged.
+    pub fn on_warning(self, report: impl Fn(&str) + Send + Sync + 'a) -> Backup<'a> {
+        let warning = Box::new(report);
+        Backup { warning, ..self }
     }
 
     /// Calls `report` from time to time, with the number of events and snapshots that are done,
@@ -226,100 +204,6 @@ impl<'a> Backup<'a> {
     pub fn on_progress(self, report: impl Fn(u64, Option<u64>) + Send + Sync + 'a) -> Backup<'a> {
         let progress = Box::new(report);
         Backup { progress, ..self }
-    }
-
-    /// Writes the events and snapshots that the store has now to `output`, which may block.
-    ///
-    /// # Errors
-    /// Fails if no leader answers in time, if the store is reset during the export, or if writing
-    /// to `output` fails. The output then has no end record, so an import detects that it is
-    /// incomplete. Fails with [`StoreError::Incompatible`] if no node that runs the store has
-    /// loaded ExESDB.
-    ///
-    /// Fails with [`BackupError::OtherSide`], after it has written the complete export, if the
-    /// store is split or a node that may run another side does not answer. Fails with
-    /// [`BackupError::Unapplied`], also after it has written the export, if the chosen replica has
-    /// no leader and has not applied its whole log.
-    pub async fn export(self, output: impl Write + Send + 'static) -> Result<Counts, BackupError> {
-        let (source, unapplied) = (self.source()?, self.unapplied().await);
-        let (_, counts) = export::export(&source, output, &self.progress).await?;
-        let saved = Saved { counts, kept: None }.unless_unapplied(unapplied)?;
-        Ok(saved.unless(self.other_side().await)?.counts)
-    }
-
-    /// Returns the node of the replica to export, if that has no leader and is not known to have
-    /// applied its log. Call it before the export, which misses what is applied meanwhile.
-    async fn unapplied(&self) -> Option<NodeName> {
-        let node = self.replica.as_ref().filter(|_| !self.allow_incomplete)?;
-        let sides = self.store.last_health().sides;
-        let side = sides.iter().find(|side| side.nodes.contains(node))?;
-        if side.leader.is_some() {
-            return None;
-        }
-        let locator = &self.store.shared.locator;
-        let server = Term::tuple([locator.store.clone(), node.atom().clone()].map(Term::Atom));
-        let (link, limit) = (&locator.link, self.store.timeout);
-        let metrics = link.rpc(node, ("ra", "key_metrics"), vec![server], limit);
-        let metrics = metrics.await.ok();
-        let log = metrics.and_then(|metrics| from_term::<LogIndexes>(&metrics).ok());
-        let is_applied = log.is_some_and(|log| log.last_index <= log.last_applied);
-        (!is_applied).then(|| node.clone())
-    }
-
-    /// Looks for events that the finished export lacks. The export of a replica promises only the
-    /// events of that replica.
-    async fn other_side(&self) -> Option<OtherSide> {
-        match self.replica {
-            Some(_) => None,
-            None => self.store.shared.locator.other_side().await,
-        }
-    }
-
-    /// Exports to a file that only its owner can read. The file appears when it is complete and on
-    /// the disk. An error, or dropping the future, leaves no partial file. After
-    /// [`BackupError::OtherSide`] or [`BackupError::Unapplied`], the file is in place.
-    ///
-    /// ```no_run
-    /// # use beamlink::eventstore::{BackupError, Store};
-    /// # async fn example(store: Store) -> Result<(), BackupError> {
-    /// let saved = store.backup().replace(true).save("reg_gh.events").await?;
-    /// if let Some(kept) = saved.kept {
-    ///     eprintln!("the old file is now {}: {}", kept.path.display(), kept.reason);
-    /// }
-    /// # Ok(())
-    /// # }
-    /// ```
-    ///
-    /// # Errors
-    /// Fails as [`Backup::export`] does, and with [`BackupError::Exists`] or [`BackupError::Loss`].
-    pub async fn save(self, path: impl AsRef<Path>) -> Result<Saved, BackupError> {
-        let (target, file) = Target::create(path.as_ref(), self.replace)?;
-        let (source, unapplied) = (self.source()?, self.unapplied().await);
-        let (file, counts) = export::export(&source, file, &self.progress).await?;
-        let synced = spawn_blocking(move || file.sync_all()).await;
-        let synced = synced.map_err(io::Error::from).flatten();
-        synced.map_err(BackupError::Write)?;
-        // Ask the nodes before the file gets its name, so that a caller who cancels this wait is
-        // not left with a file that nobody has checked.
-        let other_side = self.other_side().await;
-        let kept = target
-            .publish(self.store.limit(), self.fail_on_loss)
-            .await?;
-        let saved = Saved { counts, kept }.unless_unapplied(unapplied)?;
-        saved.unless(other_side)
-    }
-
-    /// Exports to a file like [`Backup::save`], but returns only the counts. Logs a warning if the
-    /// old file is kept under another name.
-    ///
-    /// # Errors
-    /// Fails as [`Backup::save`] does.
-    pub async fn export_file(self, path: impl AsRef<Path>) -> Result<Counts, BackupError> {
-        let Saved { counts, kept } = self.save(path).await?;
-        if let Some(Kept { path, reason }) = kept {
-            crate::log!(warn, "kept the old file as {}: {reason}", path.display());
-        }
-        Ok(counts)
     }
 
     /// Keeps a copy of the store in `directory` until the future is dropped, as
@@ -353,6 +237,7 @@ impl<'a> Backup<'a> {
         self,
         path: impl AsRef<Path>,
     ) -> Result<Vec<(PathBuf, File)>, BackupError> {
+        self.check_settings("open_files", &[])?;
         let (path, store) = (path.as_ref().to_owned(), self.store.name().to_owned());
         let limit = self.store.limit();
         read_blocking(move || continuous::open_files(&path, &store, limit)).await
@@ -363,7 +248,8 @@ impl<'a> Backup<'a> {
     ///
     /// It checks the files, [protects](Backup::protect_exesdb) the nodes, and [waits](Backup::wait)
     /// for the store. The longest history of each stream then gets its name, and each other event
-    /// goes to `STREAM.conflict-N`. After an error or a cancellation, run it again.
+    /// goes to `STREAM.conflict-N`. After an error or a cancellation, keep the writes off until you
+    /// have repeated it with the same paths, because a stream can be half replaced.
     ///
     /// ```no_run
     /// # use beamlink::eventstore::{BackupError, Store};
@@ -382,17 +268,16 @@ impl<'a> Backup<'a> {
     ///
     /// # Errors
     /// Changes no record if it fails with [`BackupError::File`], [`BackupError::Directory`],
-    /// [`BackupError::NoFiles`], [`BackupError::NotReady`] or [`BackupError::NeedsReplace`]. Fails
-    /// with [`BackupError::Unfinished`] if the store has changed meanwhile, with
-    /// [`BackupError::Gap`] if it had to leave out a stream, and with [`BackupError::Store`] if no
-    /// leader answers in time.
+    /// [`BackupError::NoFiles`], [`BackupError::NoPaths`], [`BackupError::NotReady`] or
+    /// [`BackupError::NeedsReplace`]. Fails with [`BackupError::Unfinished`] if the store has
+    /// changed meanwhile, with [`BackupError::Gap`] or [`BackupError::HalfReplaced`] if it had to
+    /// leave out a stream, and with [`BackupError::Store`] if no leader answers in time.
     pub async fn restore(
         self,
         paths: impl IntoIterator<Item: AsRef<Path>>,
     ) -> Result<RestorePlan, BackupError> {
-        let paths = Vec::from_iter(paths.into_iter().map(|path| path.as_ref().to_owned()));
-        let (name, limit) = (self.store.name().to_owned(), self.store.limit());
-        let files = read_blocking(move || restore::read_files(&paths, &name, limit)).await?;
+        self.check_settings("restore", &["replace", "wait", "alone", "protect_exesdb"])?;
+        let files = self.read_files(paths).await?;
         let report = |stage| match (&self.stage, stage) {
             (Some(report), stage) => report(stage),
             (None, stage @ RestoreStage::Protected(_)) => crate::log!(warn, "{stage}"),
@@ -400,6 +285,15 @@ impl<'a> Backup<'a> {
         };
         Box::pin(self.wait.run(self.store, &report)).await?;
         restore::restore(self.store, files, self.replace, report, &self.progress).await
+    }
+
+    async fn read_files(
+        &self,
+        paths: impl IntoIterator<Item: AsRef<Path>>,
+    ) -> Result<Vec<SavedFile>, BackupError> {
+        let paths = Vec::from_iter(paths.into_iter().map(|path| path.as_ref().to_owned()));
+        let (name, limit) = (self.store.name().to_owned(), self.store.limit());
+        read_blocking(move || restore::read_files(&paths, &name, limit)).await
     }
 
     /// Sets how long [`Backup::restore`] waits until the store has one writable side, no node is
@@ -443,6 +337,7 @@ impl<'a> Backup<'a> {
     /// from those in the export. Also fails if no leader answers in time, or if the store is reset
     /// during the import.
     pub async fn import(self, input: impl Read + Send + 'static) -> Result<Imported, BackupError> {
+        self.check_settings("import", &[])?;
         let progress = |done| (self.progress)(done, None);
         import::import(self.store, input, progress).await
     }
@@ -454,6 +349,7 @@ impl<'a> Backup<'a> {
     /// # Errors
     /// Fails as [`Backup::import`] does, but stores nothing of a regular file that is not intact.
     pub async fn import_file(self, file: File) -> Result<Imported, BackupError> {
+        self.check_settings("import_file", &["keep_both"])?;
         if !file.metadata().map_err(FormatError::Read)?.is_file() {
             return self.import(file).await;
         }
@@ -471,8 +367,9 @@ impl<'a> Backup<'a> {
         import::import(self.store, input.read()?, progress).await
     }
 
-    /// Returns what the store lacks of a regular file. It changes nothing. A record counts as
-    /// present if it is in its own stream, or in a [conflict stream](Backup::keep_both) of that.
+    /// Returns what the store lacks of a regular file. It changes nothing. An event counts as
+    /// present if it is in its own stream, or in a [conflict stream](Backup::keep_both) of that. A
+    /// snapshot is missing only if a restore would create it from an export.
     ///
     /// ```no_run
     /// # use beamlink::eventstore::Store;
@@ -487,9 +384,36 @@ impl<'a> Backup<'a> {
     /// Fails if the file is neither a complete export nor an intact file of a continuous backup, or
     /// if no leader answers in time.
     pub async fn compare(self, file: File) -> Result<Compared, BackupError> {
+        self.check_settings("compare", &[])?;
         let limit = self.store.limit();
         let file = read_blocking(move || SavedFile::read(PathBuf::new(), file, limit)).await?;
-        restore::compare(self.store, file, &self.progress).await
+        restore::compare(self.store, vec![file], &self.progress).await
+    }
+
+    /// Compares the store with all `paths` together, as `beamlink events compare` does. They are
+    /// those of [`Backup::restore`], and the result [is intact](Compared::is_intact) after that has
+    /// succeeded. Unlike [`Backup::compare`], it also misses the snapshots of a continuous backup's
+    /// file that has the mark of a loss.
+    ///
+    /// ```no_run
+    /// # use beamlink::eventstore::{BackupError, Store};
+    /// # async fn example(store: Store) -> Result<(), BackupError> {
+    /// let compared = store.backup().compare_paths(["/var/backups/ex_esdb"]).await?;
+    /// println!("the writes may start: {}", compared.is_intact());
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// Fails with [`BackupError::File`], [`BackupError::Directory`], [`BackupError::NoFiles`] or
+    /// [`BackupError::NoPaths`], or if no leader answers in time.
+    pub async fn compare_paths(
+        self,
+        paths: impl IntoIterator<Item: AsRef<Path>>,
+    ) -> Result<Compared, BackupError> {
+        self.check_settings("compare_paths", &[])?;
+        let files = self.read_files(paths).await?;
+        restore::compare(self.store, files, &self.progress).await
     }
 
     /// Returns only the number of records that [`Backup::compare`] misses.
