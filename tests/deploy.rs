@@ -79,6 +79,41 @@ fn the_unit_starts_what_there_is() {
     }
 }
 
+/// Returns the values that the guide gives to beamlink's variables after the word `before`.
+fn variables_of_guide(before: &str) -> Vec<(String, String)> {
+    let guide = text("docs/guides/operate-exesdb.md");
+    let (services, _) = guide.split_once("\n## Alert").unwrap();
+    let settings = services.split(before).skip(1);
+    let settings = settings.filter_map(|rest| rest.split_whitespace().next()?.split_once('='));
+    Vec::from_iter(settings.map(|(name, value)| (name.to_owned(), value.to_owned())))
+}
+
+#[test]
+fn both_services_of_the_guide_keep_the_backup_where_its_commands_look() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("env");
+    fs::write(&file, "RELEASE_COOKIE=not_so_secret\n").unwrap();
+    let guide = text("docs/guides/operate-exesdb.md");
+    let compared = guide.split("$ beamlink events compare /").skip(1);
+    let compared = BTreeSet::from_iter(compared.flat_map(|rest| rest.split(' ').next()));
+    for before in [" Environment=", " -e "] {
+        let mut env = variables_of_guide(before);
+        let place = env.iter_mut().find(|(name, _)| name == "BEAMLINK_ENV_FILE");
+        place.unwrap().1 = file.to_string_lossy().into_owned();
+        let config = config(&[], &env);
+        let backup = config["backup"]["value"].as_str().unwrap();
+        assert_eq!(compared, BTreeSet::from([&backup[1..]]), "{before}");
+    }
+    // The unit may write only to its state directories.
+    assert!(guide.contains(" StateDirectory=beamlink-backup\n"));
+    assert!(
+        compared
+            .first()
+            .unwrap()
+            .starts_with("var/lib/beamlink-backup/")
+    );
+}
+
 #[test]
 #[ignore = "system"]
 fn the_package_names_the_old_ports_only_when_it_upgrades_a_version_that_had_them() {

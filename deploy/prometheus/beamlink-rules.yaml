@@ -76,7 +76,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} finds {{ $labels.code }}: run beamlink doctor"
       - alert: BeamlinkClusterFault
-        # Any other fault, such as one member that is down.
+        # Any other fault, such as one member that is down, or a store with only one member left.
         expr: >-
           beamlink_cluster_fault_seconds > 295
           unless on (job, instance, code) ALERTS{alertname="BeamlinkClusterFails"}

@@ -98,6 +98,7 @@ impl Sources<'_> {
             findings: remaining.map_or(&findings, |remaining| &remaining.findings),
             left: remaining.map_or(&[], |remaining| &remaining.left),
             unexamined: &unexamined,
+            silent_stores: past.silent_stores(self.survey),
             leaders: leaders.collect(),
             waiting: observer.why_waiting(),
             advice: observer.advice(),

@@ -73,7 +73,7 @@ impl Scrapes {
         let remaining = findings(&past.survey(&answers.peers, &overview));
         // A gateway or an application that still answers says nothing about a store.
         let has_answer = survey.has_answering_member()
-            && !past.has_silent_store(&survey)
+            && past.silent_stores(&survey).is_empty()
             && survey.gateways_without_store().is_empty();
         let findings = findings(&survey);
         let mut faults = self.faults.lock().unpoisoned();

@@ -140,6 +140,9 @@ pub(super) struct StoreMembers(BTreeMap<String, KnownStore>);
 #[derive(Debug, Default)]
 struct KnownStore {
     members: BTreeSet<NodeName>,
+    /// The members when the store last had several, and when they were last seen. A smaller set
+    /// replaces them only after [`FORGOTTEN`], because members that stop together leave one by one.
+    several: Option<(BTreeSet<NodeName>, Instant)>,
     /// Whether two different nodes have ever been members, at the same time or not.
     was_shared: bool,
     /// Whether it has been seen with all events of the backup.
@@ -148,7 +151,7 @@ struct KnownStore {
 
 impl StoreMembers {
     /// Replaces the members of each store that occurs in `pairs`. Other stores keep theirs.
-    pub(super) fn note(&mut self, pairs: Vec<(String, NodeName)>) {
+    pub(super) fn note(&mut self, now: Instant, pairs: Vec<(String, NodeName)>) {
         let mut stores = BTreeMap::<_, BTreeSet<_>>::new();
         for (store, member) in pairs {
             stores.entry(store).or_default().insert(member);
@@ -157,6 +160,14 @@ impl StoreMembers {
             if self.0.len() < MOST || self.0.contains_key(&store) {
                 let known = self.0.entry(store).or_default();
                 known.was_shared |= known.members.union(&members).count() > 1;
+                let is_outdated = known.several.as_ref().is_none_or(|(several, seen)| {
+                    !members.is_subset(several)
+                        || members == *several
+                        || now.saturating_duration_since(*seen) > FORGOTTEN
+                });
+                if members.len() > 1 && is_outdated {
+                    known.several = Some((members.clone(), now));
+                }
                 known.members = members;
             }
         }
@@ -180,6 +191,15 @@ impl StoreMembers {
     /// Returns each store with its members.
     pub(super) fn each(&self) -> impl Iterator<Item = (&String, &BTreeSet<NodeName>)> {
         self.0.iter().map(|(store, known)| (store, &known.members))
+    }
+
+    /// Returns each store with the members that it should have. A store that had several at once
+    /// never counts as one with a single member.
+    pub(super) fn expected(&self) -> impl Iterator<Item = (&String, &BTreeSet<NodeName>)> {
+        self.0.iter().map(|(store, known)| match &known.several {
+            Some((several, _)) => (store, several),
+            None => (store, &known.members),
+        })
     }
 
     /// Returns the members of all stores.
@@ -279,7 +299,7 @@ mod tests {
         let mut stores = StoreMembers::default();
         let mut note = |pairs: &[(&str, &str)]| {
             let pair = |(store, member): &(&str, &str)| ((*store).to_owned(), node(member));
-            stores.note(pairs.iter().map(pair).collect());
+            stores.note(Instant::now(), pairs.iter().map(pair).collect());
             Vec::from_iter(stores.all().into_iter().map(NodeName::name)).join(" ")
         };
         assert_eq!(note(&[("s", "a@h"), ("s", "b@h"), ("t", "c@h")]), "a b c");
@@ -295,7 +315,7 @@ mod tests {
                 let pair = |letter| ("s".to_owned(), node(&format!("{letter}@h")));
                 match word {
                     "complete" => stores.note_complete("s"),
-                    members => stores.note(members.chars().map(pair).collect()),
+                    members => stores.note(Instant::now(), members.chars().map(pair).collect()),
                 }
             }
             stores.had_one_member("s", has_remembered_events)
@@ -303,6 +323,29 @@ mod tests {
         assert!(had_one("a a", true) && had_one("a complete a", false));
         assert!(!had_one("a", false) && !had_one("complete a", false));
         assert!(!had_one("abc complete a", true) && !had_one("a complete b", true));
+    }
+
+    #[test]
+    fn a_store_expects_the_members_that_have_just_left_and_never_only_its_last_one() {
+        // Each word has the members, and the minute at which they are seen.
+        for (history, expected) in [
+            ("abc:0 ab:1 a:2", "abc"),
+            ("abc:0 abc:60 ab:61", "abc"),
+            ("abc:0 a:1 a:600", "abc"),
+            ("abc:0 ab:1 ab:12 a:13", "ab"),
+            ("abc:0 abd:1", "abd"),
+            ("a:0 b:1", "b"),
+        ] {
+            let (mut stores, start) = (StoreMembers::default(), Instant::now());
+            for word in history.split(' ') {
+                let (members, minute) = word.split_once(':').unwrap();
+                let now = start + Duration::from_mins(minute.parse().unwrap());
+                let pair = |letter| ("s".to_owned(), node(&format!("{letter}@h")));
+                stores.note(now, members.chars().map(pair).collect());
+            }
+            let members = stores.expected().flat_map(|(_, members)| members);
+            assert_eq!(String::from_iter(members.map(NodeName::name)), expected);
+        }
     }
 
     #[test]

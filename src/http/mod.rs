@@ -10,6 +10,7 @@ mod cluster_view;
 mod exposition;
 mod health;
 mod history;
+mod known_stores;
 mod live;
 mod losses;
 mod members;

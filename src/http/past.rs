@@ -6,7 +6,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use beamlink::NodeName;
 use beamlink::cluster::{DownReason, Event, NodeState, NodeView, Overview, RefusalKind};
-use beamlink::doctor::{Finding, Loss, PeerAnswers, Severity, Subject, Survey};
+use beamlink::doctor::{Finding, KnownStore, Loss, PeerAnswers, Severity, Subject, Survey};
 use beamlink::doctor::{erased_stores, findings, judgements};
 use beamlink::eventstore::BackupDirectory;
 use beamlink::node::Observer;
@@ -14,6 +14,7 @@ use beamlink::node::Observer;
 use super::View;
 use super::backup::losses;
 use super::history::{Entry, Found, History};
+use super::known_stores::known_stores;
 use super::members::{Members, StoreMembers};
 use crate::lock::Lock;
 
@@ -162,18 +163,26 @@ impl Past {
         losses
     }
 
-    /// Returns the survey of the nodes in `overview`, with the losses that this node knows of.
-    pub(super) fn survey(&self, answers: &PeerAnswers, overview: &Overview) -> Survey {
-        let survey = Survey::from_inside(&self.observer, answers, overview);
-        survey.with_own_losses(self.losses(Some(answers)))
+    /// Returns each store with the members that it should have, and with its backup.
+    pub(super) fn known_stores(&self) -> Vec<KnownStore> {
+        known_stores(self.backup.as_ref(), self.lock().stores.expected())
     }
 
-    /// Returns whether a store is known of which no member has answered.
-    pub(super) fn has_silent_store(&self, survey: &Survey) -> bool {
+    /// Returns the survey of the nodes in `overview`, with what this node knows of the stores.
+    pub(super) fn survey(&self, answers: &PeerAnswers, overview: &Overview) -> Survey {
+        Survey::from_inside(&self.observer, answers, overview)
+            .with_own_losses(self.losses(Some(answers)))
+            .with_own_stores(self.known_stores())
+    }
+
+    /// Returns the known stores of which no member has answered.
+    pub(super) fn silent_stores(&self, survey: &Survey) -> Vec<String> {
         let answering = || survey.nodes.iter().filter(|node| node.facts.is_some());
         let known = self.lock();
-        let mut stores = known.stores.each();
-        stores.any(|(_, members)| !answering().any(|node| members.contains(&node.node)))
+        let stores = known.stores.each();
+        let silent =
+            stores.filter(|(_, members)| !answering().any(|node| members.contains(&node.node)));
+        silent.map(|(store, _)| store.clone()).collect()
     }
 
     /// Returns each known store with its last known members.
@@ -185,15 +194,15 @@ impl Past {
             .collect()
     }
 
-    /// Removes visitors, and nodes that are gone for good. `answers` are the latest of the peers.
+    /// Removes visitors, and nodes that are gone for good. The members of a store stay, so that an
+    /// outage keeps its steps however long it lasts. `answers` are the latest of the peers.
     pub(super) fn remove_gone(&self, overview: &mut Overview, answers: &PeerAnswers) {
-        let gone: HashSet<NodeName> = self
-            .lock()
-            .members
-            .gone(Instant::now())
-            .into_iter()
-            .collect();
-        retain(overview, answers, |node| !gone.contains(node));
+        let known = self.lock();
+        let gone = HashSet::<_>::from_iter(known.members.gone(Instant::now()));
+        let in_stores = known.stores.all();
+        retain(overview, answers, |node| {
+            in_stores.contains(node) || !gone.contains(node)
+        });
     }
 
     /// Removes the nodes that have closed their connection or never had one, as after scaling down.
@@ -235,7 +244,7 @@ impl Past {
 
     /// Remembers the members of stores, given as pairs of a store and one of its members.
     pub(super) fn note_stores(&self, pairs: Vec<(String, NodeName)>) {
-        self.lock().stores.note(pairs);
+        self.lock().stores.note(Instant::now(), pairs);
     }
 
     /// Returns the members whose state is not known, because the `survey` has not asked them.

@@ -57,6 +57,8 @@ pub(super) struct Evidence<'a> {
     pub(super) left: &'a [NodeName],
     /// The members whose state is not known: see `Past::unexamined`.
     pub(super) unexamined: &'a [NodeName],
+    /// The known stores of which no member answers.
+    pub(super) silent_stores: Vec<String>,
     /// Each store with its leader.
     pub(super) leaders: Vec<(&'a str, &'a str)>,
     /// Why this node waits before it joins.
@@ -87,6 +89,9 @@ impl Evidence<'_> {
         let leads = |(store, leader): &(&str, &str)| format!("{leader} leads {store}");
         let named = |fault: &Finding| format!("{}: {}", fault.code.title(), subject_of(fault));
         let mut detail = match (has_answer, worst, doubt) {
+            _ if !self.silent_stores.is_empty() && self.waiting.is_none() => {
+                format!("No member of {} answers", self.silent_stores.join(" or "))
+            }
             (true, Some(fault), _) => named(fault),
             (true, None, Some(doubt)) => doubt,
             (true, None, None) => Vec::from_iter(self.leaders.iter().map(leads)).join(", "),
@@ -157,6 +162,8 @@ impl Evidence<'_> {
             (Visibility::Hiding(why), ..) => format!("This node hides since {why}"),
             (Visibility::Hidden, ..) => "This node was started as hidden".to_owned(),
             (Visibility::Visible, _, 0) => String::new(),
+            // Say nothing beside a silent store, because a gateway would be called its member.
+            (Visibility::Visible, ..) if !self.silent_stores.is_empty() => String::new(),
             (Visibility::Visible, 1, 1) => "The only member lists this node".to_owned(),
             (Visibility::Visible, 1, all) => format!("1 of {all} members lists this node{silent}"),
             (Visibility::Visible, some, all) => {

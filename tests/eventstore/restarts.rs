@@ -48,7 +48,12 @@ fn the_printed_steps_restore_a_store_that_the_restarts_have_erased() {
         second.terminate(LIMIT);
         let (mut first, mut second) = (boot(&ground, 0), boot(&ground, 1));
         follow(&ground, commands(&text, 4)[0]);
-        follow(&ground, commands(&text, 5)[0]);
+        // An export of the erased store must not replace the files that the restore needs.
+        follow(&ground, &commands(&text, 3).join(" && "));
+        let compare = commands(&text, 6)[1];
+        assert!(!ground.run(GUEST, compare).0, "{compare}");
+        follow(&ground, commands(&text, 7)[0]);
+        follow(&ground, compare);
         wait_until_saved([&mut first, &mut second], &streams);
     });
 }

@@ -49,7 +49,7 @@ fn equal_findings_are_one_card_that_a_phone_shows_first() {
         browser.wait("document.documentElement.scrollWidth <= 390");
         browser.picture("page-phone.png");
 
-        // A phone has no scroll bars, so a long command looked complete.
+        // A long command must say that it scrolls, because a phone shows no scroll bar.
         let note = |words: usize| {
             browser.value(&format!(
                 "(fill($('next'), commandBlock('word '.repeat({words}))), $('next').hidden = false,

@@ -1,5 +1,5 @@
-//! Follows the cards of an erased store and of a crashed member in a browser, and pastes each of
-//! their commands unchanged.
+//! Follows the cards of an erased store and of members that are down in a browser, and pastes each
+//! of their commands unchanged.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use crate::eventstore::sides::IS_SETTLED;
 use crate::harness::{COOKIE, ENCRYPTED, EPMD_PORT, Network, SECRET, on_ground, ready};
 use crate::http::browser::Browser;
-use crate::http::client::{PORT, wait_cluster};
+use crate::http::client::{PORT, get, wait_cluster};
 
 const LIMIT: Duration = Duration::from_secs(120);
 const NO_FAULT: &str = "$('verdict').className === 'healthy'";
@@ -160,7 +160,7 @@ fn the_card_of_an_erased_store_restores_it_although_only_the_backup_knows_of_the
 
         // The doctor finds the guest in the members' lists, and `validate` does not ask it.
         let report = operator.paste("beamlink doctor ex_esdb@node0 --env-file env", 1);
-        let place = "On guest, as the owner of the backup, run `beamlink events restore '/";
+        let place = "as root or the owner of the backup, run `beamlink events restore '/";
         assert!(
             report.contains("FAULT store-erased") && report.contains(place),
             "{report}"
@@ -208,7 +208,7 @@ fn the_steps_for_a_crashed_member_come_first_and_stay_until_they_are_closed() {
         let text = browser.value(&format!("{card}.innerText")).to_string();
         let place = |words| text.find(words).expect(&text);
         assert!(
-            place("Stop all writes") < place("Start each node"),
+            place("Stop all writes") < place("Then start them"),
             "{text}"
         );
         assert!(
@@ -224,13 +224,12 @@ fn the_steps_for_a_crashed_member_come_first_and_stay_until_they_are_closed() {
                 .for_each(|command| drop(operator.paste(command, 0)));
         };
         follow(1);
-        operator.paste("mkdir before-restart", 0);
         follow(3);
         let member = store.boot(2, &operator.network.hosts[2]).unwrap();
         browser.wait(&format!("{card}.matches('.past')"));
         follow(4);
         browser.picture("page-steps-stay.png");
-        follow(5);
+        follow(6);
         browser.value(&format!("{card}.querySelector('.ended button').click()"));
         browser.wait(&format!("!{card}"));
 
@@ -247,6 +246,114 @@ fn the_steps_for_a_crashed_member_come_first_and_stay_until_they_are_closed() {
         operator.paste(remove, if store.is_real() { 0 } else { 17 });
         if store.is_real() {
             browser.wait("$('stores').innerText.includes('2 members')");
+        }
+    });
+}
+
+/// The steps once started the writes on an erased store, because `validate` passes it.
+#[test]
+#[ignore = "system"]
+fn the_steps_for_a_total_outage_fail_at_the_comparison_until_the_store_is_restored() {
+    with_browser(1, |operator, store, browser| {
+        let _beamlink = operator.join(browser);
+        operator.wait_for_backup();
+        browser.wait("$('verdict').textContent.includes('leads reg_gh')");
+        store.members.pop().unwrap().terminate(LIMIT);
+        let card = card(browser, "node-unknown");
+        browser.wait("$('verdict').textContent.includes('No member of reg_gh answers')");
+        browser.picture("page-outage.png");
+        let text = browser.value(&format!("{card}.innerText")).to_string();
+        let place = |words| text.find(words).expect(&text);
+        assert!(place("wait 35 s") < place("Start the node"), "{text}");
+        let [validate, fix, compare, restore] = &commands(browser, &card, ".procedure[open]")[..]
+        else {
+            panic!("{text}");
+        };
+
+        store
+            .members
+            .push(store.boot(0, &operator.network.hosts[0]).unwrap());
+        operator.paste(validate, 0);
+        operator.paste(fix, 0);
+        operator.paste(compare, 17);
+        operator.paste(restore, 0);
+        operator.paste(compare, 0);
+        assert!(operator.events("read orders").contains("placed"));
+        assert_eq!(browser.value(&format!("{card}.matches('.past')")), true);
+        assert_eq!(browser.complaints(), Vec::<String>::new());
+    });
+}
+
+/// The page was green, although one more stop would have erased the store.
+#[test]
+#[ignore = "system"]
+fn the_last_of_several_members_is_a_fault_only_for_the_page_and_the_alerts() {
+    with_browser(2, |operator, store, browser| {
+        let beamlink = operator.join(browser);
+        browser.wait("$('stores').innerText.includes('2 members')");
+        store.members.pop().unwrap().terminate(LIMIT);
+        let card = card(browser, "member-down");
+        browser.wait(&format!(
+            "{card}?.innerText.includes('one more stop erases')"
+        ));
+        assert_eq!(browser.value("$('verdict').className"), "faults");
+        browser.picture("page-last-member.png");
+        let copied = commands(browser, "$('findings')", "");
+        assert!(!copied.concat().contains("--replicas N"), "{copied:?}");
+
+        let guest = &operator.network.hosts[operator.guest()];
+        let metrics = get(guest, "/metrics/cluster").body;
+        assert!(
+            metrics.contains("fault_seconds{code=\"member-down\"}"),
+            "{metrics}"
+        );
+        assert_eq!(
+            ["/readyz", "/livez"].map(|path| get(guest, path).status),
+            [200; 2]
+        );
+        let doctor = "beamlink doctor ex_esdb@node0 --only exesdb --env-file env";
+        operator.paste(doctor, 0);
+
+        browser.open("about:blank");
+        drop(beamlink);
+        let _beamlink = operator.join(browser);
+        browser.wait(NO_FAULT);
+    });
+}
+
+/// A finding that lasted three seconds while the members started left a second procedure behind.
+#[test]
+#[ignore = "system"]
+fn a_procedure_stays_only_if_it_was_touched_or_shown_for_a_while() {
+    with_browser(1, |operator, _, browser| {
+        let _beamlink = operator.join(browser);
+        browser.wait(NO_FAULT);
+        let steps = json!({
+            "first": [], "own": [], "commands": [], "repair": [], "removal": [],
+            "restart": [[{"text": "stop"}]], "is_start": true,
+        });
+        let finding = json!({
+            "code": "member-down", "severity": "fault", "section": "exesdb",
+            "subject": {"node": "a@h"}, "seen": "", "means": "", "steps": steps,
+        });
+        for (meanwhile, expected) in [
+            ("", 0),
+            ("Date.now = () => now() + 16000", 1),
+            ("$('cards').querySelector('.procedure li').click()", 1),
+        ] {
+            let kept = browser.value(&format!(
+                "(() => {{
+                    const now = Date.now, well = {{...whole, findings: []}};
+                    show({{...well, findings: [{finding}]}});
+                    {meanwhile};
+                    show(well);
+                    Date.now = now;
+                    const count = $('cards').querySelectorAll('.past').length;
+                    $('cards').querySelector('.ended button')?.click();
+                    return count;
+                }})()"
+            ));
+            assert_eq!(kept, expected, "{meanwhile}");
         }
     });
 }

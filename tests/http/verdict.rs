@@ -112,7 +112,7 @@ fn the_verdict_and_the_history_follow_an_outage() {
         browser.wait(&is_seen("document.querySelector('.finding h3')"));
         browser.wait("document.documentElement.scrollWidth <= 390");
         members.pop().unwrap().kill9();
-        expect(browser, "unknown", "No member answers");
+        expect(browser, "unknown", "No member of reg_gh answers");
         browser.wait("$('cards').textContent.includes('node-unknown')");
         // The store stays, and so its members still cannot be dismissed.
         let marked = "$('stores').querySelectorAll('li .trouble').length === 3";
@@ -216,7 +216,7 @@ fn a_lost_node_counts_for_a_while_and_its_dismissal_ends_when_it_returns() {
         // Scaling down kept the verdict red for ten minutes.
         expect(browser, "healthy", "app@node1 has left");
         browser.wait(is_dismissed);
-        // Its card was a red fault under the green verdict.
+        // The card of a node that has left must be a hint, because the verdict is green.
         browser.value("$('dismissed').lastChild.click()");
         let kinds = browser.value("[...$('cards').children].map(card => card.className)");
         assert_eq!(kinds, json!(["finding hint"]));

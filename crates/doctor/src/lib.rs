@@ -52,5 +52,5 @@ pub use survey::{
     Origin, Other, PeerAnswers, Reach, Refused, Services, Stage, Store, Stores, Strategy, Survey,
 };
 #[doc(hidden)]
-pub use survey::{Loss, gossip_secrets_of};
+pub use survey::{KnownStore, Loss, gossip_secrets_of};
 pub use troubleshooting::troubleshooting;

@@ -61,6 +61,12 @@ enum Part {
     Text(String),
     /// A `beamlink` command that needs the flags with which the doctor has reached the nodes.
     Command(String),
+    /// The command of another program, which gets no flags.
+    #[serde(rename = "command")]
+    Shell(String),
+    /// A `beamlink` command with a placeholder. The page shows it as text, without a button to copy
+    /// it, because it would fail when pasted.
+    Pattern(String),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -68,6 +74,16 @@ struct Step {
     parts: Vec<Part>,
     effect: Effect,
     role: Option<Role>,
+}
+
+impl Step {
+    fn mark_placeholders(&mut self) {
+        for part in &mut self.parts {
+            if let Part::Command(command) = part {
+                *part = Part::Pattern(std::mem::take(command));
+            }
+        }
+    }
 }
 
 /// A list of steps. `+` joins two lists, and adds no text between them.
@@ -107,6 +123,22 @@ impl Steps {
     /// Appends a `beamlink` command to the last step.
     pub(crate) fn command(self, command: impl Into<String>) -> Steps {
         self.with_last(|step| step.parts.push(Part::Command(command.into())))
+    }
+
+    /// Appends the command of another program to the last step.
+    pub(crate) fn shell(self, command: String) -> Steps {
+        self.with_last(|step| step.parts.push(Part::Shell(command)))
+    }
+
+    /// Appends a `beamlink` command with a placeholder to the last step.
+    pub(crate) fn pattern(self, command: String) -> Steps {
+        self.with_last(|step| step.parts.push(Part::Pattern(command)))
+    }
+
+    /// Marks all `beamlink` commands as ones with a placeholder.
+    pub(crate) fn with_placeholders(mut self) -> Steps {
+        self.0.iter_mut().for_each(Step::mark_placeholders);
+        self
     }
 
     /// Appends `text` to the last step.
@@ -175,7 +207,7 @@ impl Steps {
 
     fn add_flags(&mut self, flags: &str) {
         for part in self.0.iter_mut().flat_map(|step| &mut step.parts) {
-            if let Part::Command(command) = part {
+            if let Part::Command(command) | Part::Pattern(command) = part {
                 *command += flags;
             }
         }
@@ -196,7 +228,9 @@ impl fmt::Display for Steps {
         let mut parts = self.0.iter().flat_map(|step| &step.parts);
         parts.try_for_each(|part| match part {
             Part::Text(text) => f.write_str(text),
-            Part::Command(command) => write!(f, "`{command}`"),
+            Part::Command(command) | Part::Shell(command) | Part::Pattern(command) => {
+                write!(f, "`{command}`")
+            }
         })
     }
 }
@@ -269,14 +303,17 @@ impl fmt::Display for CommandLine {
 /// The text between the advice to save the events first and a finding's own remedy.
 const OTHER_ADVICE: &str = ". The other advice: ";
 
-/// What to do about ExESDB's replicas before a restart, or before a node joins its store. A report
-/// has one procedure for each of the two.
+/// What to do about ExESDB's replicas before a restart, or before a node joins its store.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Restart {
     /// The sentence that says what a restart costs.
     pub(crate) warning: Steps,
     /// The numbered steps, if the state of the stores allows a restart.
     pub(crate) procedure: Vec<Steps>,
+    /// Whether the user must read the warning before the finding's advice to let a node join.
+    pub(crate) precedes_start: bool,
+    /// Whether the procedure says all that this advice does.
+    pub(crate) replaces_start: bool,
 }
 
 /// All that a finding tells the user to do.

@@ -100,25 +100,19 @@ impl Report {
         Vec::from_iter(precaution.iter().map(Steps::to_string))
     }
 
-    /// Removes the procedure for restarts from all remedies, and returns its steps in their order.
-    /// The remedies then refer to it by the words `place`.
+    /// Removes the procedure for a start or restart from all remedies, and returns its steps in
+    /// their order. The remedies then refer to it by the words `place`.
     #[doc(hidden)]
     pub fn take_procedure(&mut self, place: &str) -> Vec<String> {
-        self.take_steps(Role::Reference, place)
-    }
-
-    /// Does the same with the procedure for a node that joins its store.
-    #[doc(hidden)]
-    pub fn take_join_procedure(&mut self, place: &str) -> Vec<String> {
-        self.take_steps(Role::JoinReference, place)
-    }
-
-    fn take_steps(&mut self, reference: Role, place: &str) -> Vec<String> {
         let mut procedure = Vec::new();
         for finding in &mut self.findings {
             finding.revise(|remedy| {
-                if remedy.restart.warning.has(reference) {
-                    procedure = take(&mut remedy.restart.procedure);
+                let own = take(&mut remedy.restart.procedure);
+                // Prefer the procedure for a start, because its wait allows for new members.
+                if procedure.is_empty() || remedy.restart.warning.has(Role::JoinReference) {
+                    procedure = own;
+                }
+                for reference in [Role::Reference, Role::JoinReference] {
                     remedy.restart.warning.fill(reference, &passive(place));
                 }
             });

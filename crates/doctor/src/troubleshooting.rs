@@ -5,8 +5,8 @@ use std::fmt::Write as _;
 use super::code::Code;
 
 /// The beginning of each remedy that lets a node join.
-const JOINING: &str =
-    "with ExESDB, [stop the writes](guides/operate-exesdb.md#start-a-crashed-member) first. Then ";
+const JOINING: &str = "with ExESDB, \
+    [stop the writes](guides/operate-exesdb.md#restart-or-start-a-member) first. Then ";
 
 /// Returns the text of `docs/TROUBLESHOOTING.md`: the explanations of all codes.
 pub fn troubleshooting() -> String {
@@ -15,9 +15,9 @@ pub fn troubleshooting() -> String {
         `beamlink explain` lists them, and `beamlink explain CODE` shows one.\n\
         `beamlink explain --all` generates this page.\n\n\
         **An ExESDB node deletes its replica when it stops.** Before you restart one, read\n\
-        [the guide](guides/operate-exesdb.md#restart). If it is alone in its store, it also does\n\
-        so when it meets another node, so [save its events](BACKUP.md#a-node-that-is-alone)\n\
-        before you follow any remedy.\n"
+        [the guide](guides/operate-exesdb.md#restart-or-start-a-member). If it is alone in its\n\
+        store, it also does so when it meets another node, so\n\
+        [save its events](BACKUP.md#a-node-that-is-alone) before you follow any remedy.\n"
         .to_owned();
     for code in Code::ALL {
         // Ignore the result, because writing to a `String` cannot fail.

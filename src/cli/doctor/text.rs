@@ -37,10 +37,8 @@ pub(super) struct SharedAdvice {
     /// Whether nothing shows ExESDB. The precaution then follows the findings, so that the report
     /// begins with the cause.
     is_guess: bool,
-    /// The steps for restarting ExESDB nodes, which are printed below the findings.
+    /// The steps for starting or restarting ExESDB nodes, which are printed below the findings.
     procedure: Vec<String>,
-    /// The steps for letting an ExESDB node join its store, which are printed before those.
-    join_procedure: Vec<String>,
 }
 
 impl SharedAdvice {
@@ -49,13 +47,12 @@ impl SharedAdvice {
     pub(super) fn take(report: &mut Report) -> SharedAdvice {
         let mut findings = report.findings.iter();
         if findings.all(|finding| finding.severity != Severity::Fault) {
-            report.take_procedure("the steps under \"Restart\" in docs/guides/operate-exesdb.md");
+            report.take_procedure("the steps in docs/guides/operate-exesdb.md");
         }
         SharedAdvice {
             is_guess: report.is_precaution_a_guess(),
             precaution: report.take_precaution(),
-            procedure: report.take_procedure("the steps under RESTART below"),
-            join_procedure: report.take_join_procedure("the steps under START below"),
+            procedure: report.take_procedure("the steps under START below"),
         }
     }
 }
@@ -108,16 +105,10 @@ pub(super) fn report(
         };
     }
     text += &precaution;
-    for (word, what, steps) in [
-        ("START", "nodes and replicas", &shared.join_procedure),
-        ("RESTART", "nodes", &shared.procedure),
-    ] {
-        if steps.is_empty() {
-            continue;
-        }
-        let word = terminal.map_or(word.to_owned(), |_| terminal::hint(word).to_string());
-        let _ = writeln!(text, "{word} ExESDB {what} only by these steps:");
-        for (number, step) in (1..).zip(steps) {
+    if !shared.procedure.is_empty() {
+        let word = terminal.map_or("START".to_owned(), |_| terminal::hint("START").to_string());
+        let _ = writeln!(text, "{word} or restart ExESDB nodes only by these steps:");
+        for (number, step) in (1..).zip(&shared.procedure) {
             let _ = writeln!(text, "  {number}. {}.", foreign::line(step));
         }
         text.push('\n');

@@ -9,8 +9,11 @@ function equalFindings(all) {
       .map(word => word === finding.subject.node ? "NODE" : word).join("");
     const {code, severity} = finding;
     const generalized = part => part.command ? part : {text: withoutNode(part.text)};
-    const own = finding.steps.own.map(step => step.map(generalized));
-    const general = {code, severity, means: withoutNode(finding.means), own};
+    const [own, repair] = [finding.steps.own, finding.steps.repair]
+      .map(steps => steps.map(step => step.map(generalized)));
+    // Another procedure gets another card, so that steps do not change while they are followed.
+    const length = finding.steps.restart.length;
+    const general = {code, severity, means: withoutNode(finding.means), own, repair, length};
     // The commands may differ. The card shows those of each finding.
     const key = JSON.stringify(general, (name, value) => name === "command" || value);
     if (!groups.has(key)) groups.set(key, {key, general, findings: []});
@@ -26,17 +29,20 @@ function whyNotConnected(node, findings) {
   return finding ? finding.code + ": " + finding.seen : node.refused;
 }
 
-// Returns what follows the head of a card.
-function bodyOf({general, findings}) {
-  const [first, ...others] = findings, {restart, removal} = first.steps;
-  const {means, own} = others.length ? general : {means: first.means, own: first.steps.own};
+// Returns what follows the head of a card. `leads` says that no card above shows the procedure.
+function bodyOf({general, findings}, leads) {
+  const [first, ...others] = findings, {restart, removal, is_start: isStart} = first.steps;
+  const {means, own, repair} = others.length ? general : {...first.steps, means: first.means};
   const seen = finding => `${subjectsOf(finding).join(" – ")}: ${finding.seen}.`;
   const named = ({name, command}) => [make("h4", name), commandBlock(command)];
   const isNew = command => !commandsIn(own).includes(command);
+  // For a member that is down, the commands only remove it. Other commands that let a node join
+  // follow the procedure, which stops the writes first.
+  const commandsOf = finding => removal.length ? [] : finding.steps.commands.flatMap(named);
+  const repairs = isStart ? findings.flatMap(commandsOf) : [];
   const another = finding => box("div", "", make("p", seen(finding)),
     ...commandsIn(finding.steps.own).filter(isNew).map(commandBlock),
-    ...removal.length ? [] : finding.steps.commands.flatMap(named));
-  // For a member that is down, the procedure is the remedy, and the commands only remove it.
+    ...isStart ? [] : commandsOf(finding));
   const removing = finding => finding.steps.commands.flatMap(({command}) =>
     named({name: "remove " + subjectsOf(finding), command}));
   return [box("p", "", ...prose(others.length ? seen(first) : first.seen + ".")),
@@ -44,22 +50,25 @@ function bodyOf({general, findings}) {
       && box("details", "", make("summary", others.length + " more like this"),
         ...others.map(another))),
     box("p", "", ...prose(`It means: ${means}.`)), make("h3", "To do"), stepList(own),
-    box("div", "", ...removal.length ? [] : first.steps.commands.flatMap(named)),
+    box("div", "", ...isStart ? [] : commandsOf(first)),
     restart.length > 0
-      && procedure("The steps for a start or restart", removal.length > 0, stepList(restart)),
+      && procedure("The steps for a start or restart", isStart && leads, stepList(restart)),
+    box("div", "repair", ...repair.length + repairs.length
+      ? [make("h3", "The repair for those steps"), stepList(repair), ...repairs] : []),
     removal.length > 0 && box("details", "removal",
       make("summary", "For a member that is gone for good"), stepList(removal),
       ...findings.flatMap(removing))];
 }
 
-function fillCard(card, group) {
+function fillCard(card, group, leads) {
   const {findings, findings: [first], general: {code, severity}} = group;
   const subjects = [...new Set(findings.flatMap(subjectsOf))];
   const names = findings.length > 1 ? someOf(subjects) : subjects.join(" – ");
   fill(card, box("div", "head", make("b", names), " ", make("code", code)),
     make("span", severity, "severity"),
-    severity === "hint" ? box("details", "body", make("summary", first.title), ...bodyOf(group))
-      : box("div", "body", ...bodyOf(group)));
+    severity === "hint"
+      ? box("details", "body", make("summary", first.title), ...bodyOf(group, true))
+      : box("div", "body", ...bodyOf(group, leads)));
 }
 
 // Shows the precaution once, because all findings have the same. It is folded like the hints if
@@ -86,13 +95,19 @@ function cards(groups, isWell, dismissed) {
   $("hidden-findings").hidden = !dismissed;
   fill($("hidden-findings"), `You have dismissed ${plural(dismissed, "finding")}.`);
   precaution(groups, hasFault);
+  const leading = groups.find(({general, findings}) =>
+    general.severity === "fault" && findings[0].steps.is_start);
   const all = groups.map(group => {
     const kind = "finding" + (group.general.severity === "hint" ? " hint" : "");
     const card = keep("card", group.key, $("cards"), () => make("article", undefined, kind));
-    fillCard(card, group);
+    fillCard(card, group, group === leading);
     return card;
   });
   const past = keepOpened("card");
   sweep("card");
+  // Open the procedure of a card that has moved up, unless the reader still follows an older one.
+  const leader = all[groups.indexOf(leading)];
+  if (leader && !leader.hasLed && !past.length) leader.querySelector(".procedure").open = true;
+  if (leader) leader.hasLed = true;
   arrange($("cards"), [...all, ...past]);
 }

@@ -19,8 +19,13 @@ pub struct Outline {
     own: Vec<Item>,
     /// The commands to which that advice refers, in their order.
     commands: Vec<Named>,
-    /// The procedure for restarts, if the advice needs one.
+    /// The procedure for a start or restart, if the advice needs one.
     restart: Vec<Item>,
+    /// Whether that procedure is the remedy, because it lets a node join. The `commands` then
+    /// belong to `repair`.
+    is_start: bool,
+    /// The advice that lets a node join, which the user follows only within that procedure.
+    repair: Vec<Item>,
     /// The advice for a member that is gone for good. It replaces `own` and `restart`, and the
     /// `commands` then belong to it.
     removal: Vec<Item>,
@@ -37,15 +42,17 @@ impl Remedy {
         let is_removal = |step: &Step| step.role == Some(Role::Removal);
         let (removal, own) = self.steps.0.iter().cloned().partition(is_removal);
         let (removal, mut own) = (Steps(removal), Steps(own));
+        // A step that still has one of these roles has not got its node.
+        let is_unfilled = |step: &&mut Step| matches!(step.role, Some(Role::Wait | Role::Inspect));
+        let unfilled = own.0.iter_mut().filter(is_unfilled);
+        unfilled.for_each(Step::mark_placeholders);
         let warning = self.restart.warning.clone();
-        // Remove the step that says to start the member, because the procedure starts it.
-        let joins = warning.has(Role::JoinReference);
-        if !removal.is_empty() && joins {
-            let start = own.0.iter().position(|step| step.effect == Effect::Joins);
-            own.0.truncate(start.unwrap_or(own.0.len()));
-        }
-        // Put the warning first, because a start loses events unless the writes have stopped.
-        let sentences = match joins || !removal.is_empty() {
+        // Move the steps that let a node join behind the procedure, which stops the writes first.
+        let is_start = warning.has(Role::JoinReference);
+        let start = own.0.iter().position(|step| step.effect == Effect::Joins);
+        let repair = start.filter(|_| is_start).map(|at| own.0.split_off(at));
+        let repair = repair.filter(|_| !self.restart.replaces_start);
+        let sentences = match self.restart.precedes_start || !removal.is_empty() {
             true => [warning, own],
             false => [own, warning],
         };
@@ -62,6 +69,8 @@ impl Remedy {
             own: own.items(),
             commands: commands.collect(),
             restart: self.restart.procedure.iter().map(Steps::as_item).collect(),
+            is_start,
+            repair: Steps(repair.unwrap_or_default()).items(),
             removal: removal.items(),
         }
     }
@@ -102,10 +111,14 @@ fn cut_full_stop(last: Option<&mut Part>, next: Option<&mut Part>) -> bool {
     true
 }
 
-/// Joins neighbouring texts, and leaves out the empty ones.
+/// Joins neighbouring texts and patterns, and leaves out the empty texts.
 fn joined(parts: impl IntoIterator<Item = Part>) -> Item {
     let mut item = Item::new();
     for part in parts {
+        let part = match part {
+            Part::Pattern(command) => Part::Text(format!("`{command}`")),
+            other => other,
+        };
         match (item.last_mut(), part) {
             (_, Part::Text(text)) if text.is_empty() => {}
             (Some(Part::Text(before)), Part::Text(text)) => *before += &text,
@@ -124,7 +137,9 @@ mod tests {
     fn text(items: &[Item]) -> Vec<String> {
         let part = |part: &Part| match part {
             Part::Text(text) => text.clone(),
-            Part::Command(command) => format!("`{command}`"),
+            Part::Command(command) | Part::Shell(command) | Part::Pattern(command) => {
+                format!("`{command}`")
+            }
         };
         Vec::from_iter(items.iter().map(|item| item.iter().map(part).collect()))
     }
@@ -136,7 +151,7 @@ mod tests {
                 condition: passive("look"),
                 restart: Restart {
                     warning: passive("Take care"),
-                    procedure: Vec::new(),
+                    ..Restart::default()
                 },
                 ..Remedy::of(code.steps())
             };
@@ -147,38 +162,59 @@ mod tests {
     }
 
     #[test]
-    fn a_command_is_a_part_of_its_own_with_the_flags() {
-        let mut remedy = Remedy::of(Code::MemberDown.steps());
-        remedy.add_flags(" --env-file=env");
-        let own = serde_json::to_value(remedy.outline().own).unwrap();
-        let wait = "beamlink validate NODE --replicas N --wait 120 --env-file=env";
-        assert_eq!(own[0][1], serde_json::json!({"command": wait}));
+    fn a_command_is_a_part_of_its_own_with_the_flags_unless_it_has_a_placeholder() {
+        let own = |steps| {
+            let mut remedy = Remedy::of(steps);
+            remedy.add_flags(" --env-file=env");
+            remedy.outline().own
+        };
+        let command = Part::Command("beamlink doctor --env-file=env".to_owned());
+        assert_eq!(own(passive("").command("beamlink doctor")), [[command]]);
+        for code in [Code::MemberDown, Code::NoQuorum, Code::StoreUnexamined] {
+            let own = own(code.steps());
+            assert!(text(&own).concat().contains(" --env-file=env`"), "{own:?}");
+            assert!(
+                own.concat()
+                    .iter()
+                    .all(|part| matches!(part, Part::Text(_)))
+            );
+        }
+    }
+
+    /// Returns the outline of `code` with the warning "these steps", which has `role`.
+    fn with_warning(code: Code, role: Role, replaces_start: bool) -> Outline {
+        let mut remedy = Remedy::of(code.steps());
+        remedy.restart = Restart {
+            warning: passive("these steps").role(role),
+            procedure: Vec::new(),
+            precedes_start: true,
+            replaces_start,
+        };
+        remedy.outline()
     }
 
     #[test]
-    fn the_writes_stop_before_any_step_that_starts_a_node() {
-        let mut remedy = Remedy::of(Code::NodeUnknown.steps());
-        remedy.restart.warning = passive("these steps").role(Role::JoinReference);
-        let own = text(&remedy.outline().own);
+    fn no_step_lets_a_node_join_before_the_procedure() {
+        for code in Code::ALL.iter().filter(|code| code.steps().lets_join()) {
+            let outline = with_warning(*code, Role::JoinReference, false);
+            assert_eq!(text(&outline.own), ["these steps"], "{code}");
+            assert!(outline.is_start && !outline.repair.is_empty(), "{code}");
+        }
+    }
+
+    #[test]
+    fn without_a_procedure_the_warning_precedes_the_start() {
+        let own = text(&with_warning(Code::NodeUnknown, Role::NoRestart, false).own);
         assert_eq!(own[0], "these steps");
         assert!(own[1].starts_with("start the node"), "{own:?}");
     }
 
-    /// The page said "start the node" before "stop the writes", and then showed `remove`.
     #[test]
-    fn a_member_that_is_down_gets_the_warning_first_and_its_removal_apart() {
-        let outline = |warning| {
-            let mut remedy = Remedy::of(Code::MemberDown.steps());
-            remedy.restart.warning = warning;
-            remedy.outline()
-        };
-        let with_procedure = outline(passive("these steps").role(Role::JoinReference));
-        assert_eq!(text(&with_procedure.own), ["these steps"]);
-        let removal = text(&with_procedure.removal);
+    fn a_member_that_is_down_has_only_the_procedure_and_its_removal() {
+        let outline = with_warning(Code::MemberDown, Role::JoinReference, true);
+        assert_eq!(text(&outline.own), ["these steps"]);
+        assert!(outline.repair.is_empty());
+        let removal = text(&outline.removal);
         assert!(matches!(&removal[..], [only] if only.starts_with("Only if it is gone")));
-        let own = text(&outline(passive("Take care")).own);
-        assert!(
-            matches!(&own[..], [first, next] if first == "Take care" && next.starts_with("start"))
-        );
     }
 }

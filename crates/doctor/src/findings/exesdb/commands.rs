@@ -77,13 +77,8 @@ pub(super) fn release_workers(store: &str, node: &NodeName) -> String {
 /// Returns a command that restores `store` from the backup at `path`. Without a `node`, the command
 /// searches for one. Unless `is_alone` is set, it waits for a second member.
 pub(super) fn restore(path: &str, store: &str, node: Option<&NodeName>, is_alone: bool) -> String {
-    let (path, store) = (quoted(path), quoted(store));
-    let node = node.map(|node| format!(" --node {}", quoted(node.as_str())));
-    let (node, alone) = (
-        node.unwrap_or_default(),
-        if is_alone { " --alone" } else { "" },
-    );
-    format!("beamlink events restore {path} --store {store}{node}{alone}")
+    let alone = if is_alone { " --alone" } else { "" };
+    of_saved("restore", Some(path), None, Some(store), node) + alone
 }
 
 /// Returns a command that starts the stopped `store` on `node` again, with its existing replica.
@@ -172,7 +167,8 @@ pub(super) enum Count {
 
 /// Returns the `beamlink validate` command that begins with `nodes`, and waits for `count`.
 pub(super) fn wait<'a>(nodes: impl IntoIterator<Item = &'a NodeName>, count: Count) -> String {
-    let nodes = arguments(nodes);
+    let nodes = Some(arguments(nodes)).filter(|nodes| !nodes.is_empty());
+    let nodes = nodes.unwrap_or_else(|| "NODE".to_owned());
     let count = match count {
         Count::Replicas(number) => format!(" --replicas {number}"),
         Count::Unknown => " --replicas N".to_owned(),
@@ -191,40 +187,57 @@ fn arguments<'a>(nodes: impl IntoIterator<Item = &'a NodeName>) -> String {
     Vec::from_iter(nodes).join(" ")
 }
 
-/// The directory for the exports before a restart. The commands name it in their paths, because the
+/// The directory for the exports before a start. The commands name it in their paths, because the
 /// flags and variables that lead to the nodes may have paths that are relative to the current one.
-pub(super) const RESTART_DIRECTORY: &str = "before-restart";
+pub(super) const SAVED_DIRECTORY: &str = "saved";
 
-/// The commands that keep the events of one store across restarts.
-pub(super) struct Backup {
-    pub(super) export: String,
-    pub(super) restore: String,
-    /// The command for the files of [`Backup::export_replica`].
-    pub(super) import: String,
+/// Returns the directory for the exports of `store`. Each store has its own, because an export does
+/// not name its store.
+fn directory(store: &str) -> String {
+    format!("{SAVED_DIRECTORY}/{}", file_name(store).replace('.', "%2E"))
 }
 
-impl Backup {
-    /// Returns a command that exports only the replica on `node`, also without a leader.
-    pub(super) fn export_replica(store: &str, node: &NodeName) -> String {
-        let file = quoted(&format!("{}-{node}", Backup::path(store)));
-        events("export", &file, store, node) + " --replica --allow-incomplete"
-    }
+fn file_name(text: &str) -> String {
+    text.replace('%', "%25").replace('/', "%2F")
+}
 
-    fn path(store: &str) -> String {
-        let name = store.replace('%', "%25").replace('/', "%2F");
-        format!("{RESTART_DIRECTORY}/{name}.events")
-    }
+pub(super) fn create_directory(store: &str) -> String {
+    format!("mkdir -p {}", quoted(&directory(store)))
+}
 
-    /// Returns the commands for `store`, which runs on `node`.
-    pub(super) fn of(store: &str, node: &NodeName) -> Backup {
-        let file = quoted(&Backup::path(store));
-        let files = format!("{file}*");
-        Backup {
-            export: events("export", &file, store, node),
-            restore: events("restore", &file, store, node),
-            import: events("import", &files, store, node) + " --keep-both",
-        }
-    }
+/// Returns a command that exports the replica on `node`, also without a leader. It can be repeated
+/// after an erasure, because `--force` then keeps the old file in the same directory.
+pub(super) fn export_replica(store: &str, node: &NodeName) -> String {
+    let file = format!("{}/{}.events", directory(store), file_name(node.as_str()));
+    events("export", &quoted(&file), store, node) + " --replica --allow-incomplete --force"
+}
+
+/// Returns a shell pattern for all files that [`export_replica`] has written for `store`.
+fn replicas(store: &str) -> String {
+    format!("{}/*", quoted(&directory(store)))
+}
+
+pub(super) fn import_replicas(store: &str, node: &NodeName) -> String {
+    events("import", &replicas(store), store, node) + " --keep-both"
+}
+
+/// Returns the `beamlink events` command `verb` for the `backup`, and for the replicas of the store
+/// `exported`. Without a `store` or a `node`, the command searches for one.
+pub(super) fn of_saved(
+    verb: &str,
+    backup: Option<&str>,
+    exported: Option<&str>,
+    store: Option<&str>,
+    node: Option<&NodeName>,
+) -> String {
+    let words = [
+        Some(format!("beamlink events {verb}")),
+        backup.map(|path| quoted(path).to_string()),
+        exported.map(replicas),
+        store.map(|store| format!("--store {}", quoted(store))),
+        node.map(|node| format!("--node {}", quoted(node.as_str()))),
+    ];
+    Vec::from_iter(words.into_iter().flatten()).join(" ")
 }
 
 /// Returns the prefix of the names of all files that a rescue of `store` exports. Hyphens in

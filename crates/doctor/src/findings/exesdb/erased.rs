@@ -111,7 +111,7 @@ fn finding(store: &str, judgement: Option<&Judgement>, report: Option<Report<'_>
     let backup = report.and_then(|(guest, loss)| Some((guest.host(), loss.directory.as_deref()?)));
     let steps = match backup {
         Some((host, directory)) => restore(command(directory), Some(host)),
-        None => restore(command("DIR"), None),
+        None => restore(command("DIR"), None).with_placeholders(),
     };
     let seen = match report {
         Some((

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::commands;
+use super::foreign::is_foreign;
+use super::members;
 use super::rescue::Rescue;
 use super::stalls::{has_writing_majority, is_stalled};
 use crate::NodeName;
@@ -10,8 +12,8 @@ use crate::cluster::exesdb::store::{Judgement, Side, StoreFault, listed};
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
 use crate::findings::majority::subject;
-use crate::remedy::{Purpose, connects};
-use crate::survey::{Examined, Services};
+use crate::remedy::{Purpose, Role, connects, joins};
+use crate::survey::{Examined, Services, Survey};
 
 /// Returns the findings about the faults of `stores`.
 pub(super) fn of_stores(
@@ -37,6 +39,29 @@ pub(super) fn of_stores(
     found
 }
 
+/// Returns a finding for each of the `stores` that had several members, and has one left. Only a
+/// running node reports that. Members that stop gracefully leave the store, so a visit cannot tell
+/// it from a store that is meant to have one member.
+pub(super) fn of_last_members(stores: &BTreeMap<&str, Judgement>, survey: &Survey) -> Vec<Finding> {
+    let known = members::known(&survey.nodes, &survey.services).filter(|_| survey.is_from_inside);
+    let found = known.filter_map(|(_, known)| {
+        let store = known.store.as_str();
+        let members = Vec::from_iter(stores.get(store)?.members());
+        let [last] = members[..] else { return None };
+        if known.members.len() < 2 || is_foreign(store, &survey.services) {
+            return None;
+        }
+        let left = known.members.iter().filter(|node| *node != last);
+        let seen = format!("{store}: all members but {last} have left the store");
+        let removal = connects(". Only if the store is meant to have one member, restart `join`");
+        let steps = joins("start the members that have left") + removal.role(Role::Removal);
+        let finding = Finding::new(Code::MemberDown, subject(left.cloned().collect()), seen);
+        let means = "the last replica is on that node, so one more stop erases the store";
+        Some(finding.means(means).advise(steps))
+    });
+    found.collect()
+}
+
 /// Adds to the finding about a `split` store which nodes are `single`, and how to change that.
 fn name_single_nodes(split: &mut Finding, store: &str, services: &BTreeMap<NodeName, Services>) {
     let single = services
@@ -52,7 +77,7 @@ fn name_single_nodes(split: &mut Finding, store: &str, services: &BTreeMap<NodeN
     );
     split.append(connects(
         ". Only after this rescue, set EX_ESDB_DB_TYPE=cluster on all nodes with the store. That \
-         needs a restart, which deletes the replica, so follow section 6 of docs/EXESDB.md",
+         needs a restart, which deletes the replica, so follow docs/guides/operate-exesdb.md",
     ));
 }
 
@@ -168,9 +193,8 @@ fn finding(
             };
             let (first, others) = judgement.sides.split_first()?;
             let outside = Vec::from_iter(others.iter().filter(is_outside).cloned());
-            // Report all sides that are outside of the store in one finding, that of the first
-            // side. One rescue must cover them all, because a remaining side can block the joins of
-            // the others.
+            // Return a finding only for the first outside side, and include the others in it. They
+            // need one common rescue, because a side that is left out can block the joins.
             if outside.first()?.nodes != *nodes {
                 return None;
             }

@@ -45,13 +45,14 @@ impl Warning {
                 "It deletes them when it stops or meets another node",
                 "Run the doctor on its host (docs/BACKUP.md)",
                 "If it is down, copy its data directory before you start it",
-                "A node loses appends while it boots, so start one only by section 6 of \
-                 docs/EXESDB.md",
+                "A node loses appends while it boots, so start one only by the steps in \
+                 docs/guides/operate-exesdb.md",
             ],
             Warning::IfExEsdb => &[
                 "save the events of each node that has not answered if it runs ExESDB \
-                 (docs/BACKUP.md), and start it only by section 6 of docs/EXESDB.md: it can lose \
-                 events when it stops, boots or meets another node",
+                 (docs/BACKUP.md), and start it only by the steps in \
+                 docs/guides/operate-exesdb.md: it can lose events when it stops, boots or meets \
+                 another node",
             ],
         };
         let step = |sentence: &&str| match self {
@@ -126,7 +127,8 @@ pub(crate) fn add_precautions(
     });
     restarts::add_advice(found, all, &lone, services);
     let runs_exesdb = |node: &Examined| shows_exesdb(node) || node.has_exesdb(services);
-    if context.expects_exesdb || all.iter().any(runs_exesdb) {
+    let has_backup = members::known(all, services).any(|(_, store)| store.directory.is_some());
+    if context.expects_exesdb || has_backup || all.iter().any(runs_exesdb) {
         joins::add_advice(found, all, &lone, services);
     }
     if warning.is_none() && lone.is_empty() || found.iter().all(is_passive) {
@@ -234,7 +236,7 @@ fn saving(
     ));
     let wait = commands::wait(lone.first().map(|(node, _)| *node), Count::Unknown);
     let wait = passive("Wait until ")
-        .command(wait)
+        .pattern(wait)
         .text(" succeeds, where N is the number of nodes with the store");
     steps.push(match members::of_stores(all, services).len() {
         ..=1 => wait,

@@ -2,20 +2,22 @@
 //!
 //! These remedies change a setting that takes effect only at the node's next start. A node deletes
 //! its replica when it stops, so a restart can erase the store. A node that boots also acknowledges
-//! appends, and then deletes them. `docs/guides/operate-exesdb.md` has the same steps.
+//! appends, and then deletes them.
+
+mod procedure;
 
 use std::collections::BTreeMap;
 
-use super::commands::{Backup, RESTART_DIRECTORY};
+pub(super) use self::procedure::procedure;
+use self::procedure::with_unknown_replicas;
 use super::faults::has_exports;
 use super::foreign::{is_foreign, is_of_foreign_store};
-use super::stores::{has_unknown_replicas, judgements, nonempty_replicas};
+use super::members;
+use super::stores::{judgements, nonempty_replicas};
 use super::version::{self, CANNOT_EXPORT};
-use super::{cluster_monitor, members};
 use crate::NodeName;
-use crate::cluster::exesdb::FIX;
-use crate::cluster::exesdb::store::StoreFault::{NoQuorum, Outside, Split, Stalled};
-use crate::cluster::exesdb::store::{Judgement, listed};
+use crate::cluster::exesdb::store::Judgement;
+use crate::cluster::exesdb::store::StoreFault::{NoQuorum, Outside, Split};
 use crate::code::Code;
 use crate::finding::Finding;
 use crate::remedy::{Restart, Role, Steps, passive};
@@ -44,42 +46,28 @@ pub(super) fn add_advice(
     }
 }
 
-/// A store, and the node from which to export it.
-pub(super) struct Source<'a> {
-    pub(super) store: &'a str,
-    pub(super) node: &'a NodeName,
-    pub(super) may_have_events: bool,
-}
-
-/// Returns a source for each ExESDB store that has a replica besides those in `lone`.
-pub(super) fn sources<'a>(
-    all: &'a [Examined],
+/// Returns whether the advice is needed beside the steps for the replicas `lone`. Those save only
+/// their own events, so it is if another replica may have some.
+pub(super) fn is_needed_beside(
     lone: &[Lone<'_>],
-    services: &'a BTreeMap<NodeName, Services>,
-) -> Vec<Source<'a>> {
-    let mut sources = Vec::new();
-    for (store, members) in members::of_stores(all, services) {
-        let is_source = |node: &&Examined| {
+    all: &[Examined],
+    services: &BTreeMap<NodeName, Services>,
+) -> bool {
+    let may_have_events = |node: &Examined, store: &str| match services.get(&node.node) {
+        Some(services) if services.replicas.get(store).is_some() => {
+            nonempty_replicas(node, services).any(|replica| replica.id.as_str() == store)
+        }
+        _ => true,
+    };
+    let mut stores = members::of_stores(all, services).into_iter();
+    let has_other_events = stores.any(|(store, members)| {
+        let is_other = |node: &&Examined| {
             members.running.contains(&node.node) && !lone.contains(&(&node.node, Some(store)))
         };
-        let streams = |node: &Examined| services.get(&node.node)?.streams.get(store).copied();
-        let may_have_events = |node: &Examined| match services.get(&node.node) {
-            Some(services) if services.replicas.get(store).is_some() => {
-                nonempty_replicas(node, services).any(|replica| replica.id.as_str() == store)
-            }
-            _ => true,
-        };
-        // Prefer a node that is known to have events, and then one that may have some.
-        let nodes = all.iter().filter(is_source);
-        let best = nodes.min_by_key(|node| (streams(node) <= Some(0), !may_have_events(node)));
-        let best = best.filter(|_| !is_foreign(store, services));
-        sources.extend(best.map(|node| Source {
-            store,
-            node: &node.node,
-            may_have_events: may_have_events(node),
-        }));
-    }
-    sources
+        let mut others = all.iter().filter(is_other);
+        !is_foreign(store, services) && others.any(|node| may_have_events(node, store))
+    });
+    lone.is_empty() || has_other_events || !with_unknown_replicas(all, lone, services).is_empty()
 }
 
 /// Returns the warning and the steps, or `None` if no examined node has a replica that needs them.
@@ -89,42 +77,27 @@ fn advice(
     lone: &[Lone<'_>],
     services: &BTreeMap<NodeName, Services>,
 ) -> Option<Restart> {
-    let nodes = Vec::from_iter(all.iter().filter(|node| node.has_exesdb(services)));
-    let is_unknown = |node: &&&Examined| {
-        let services = services.get(&node.node);
-        services.is_none_or(|services| has_unknown_replicas(node, services))
-            && !lone.contains(&(&node.node, None))
-    };
-    let unknown = Vec::from_iter(
-        nodes
-            .iter()
-            .filter(is_unknown)
-            .map(|node| node.node.clone()),
-    );
-    let sources = sources(all, lone, services);
-    // Beside the steps for a lone node, give advice only if another replica may have events,
-    // because those steps do not save them.
-    let has_others = !unknown.is_empty() || sources.iter().any(|source| source.may_have_events);
-    if nodes.is_empty() || !lone.is_empty() && !has_others {
+    let has_exesdb = all.iter().any(|node| node.has_exesdb(services));
+    if !has_exesdb || !is_needed_beside(lone, all, services) {
         return None;
     }
-    let reason = passive("An ExESDB node deletes its replica when it stops, ");
-    let stores = exesdb_stores(all, services);
-    let (advice, procedure) = match obstacle(found, &stores, services) {
-        Some(obstacle) => (obstacle, Vec::new()),
-        None if sources.is_empty() => (
-            passive("so restart one only as docs/guides/operate-exesdb.md says"),
-            Vec::new(),
-        ),
-        None => (
-            passive("so restart one only by ") + passive("these steps").role(Role::Reference),
-            procedure(&sources, &unknown, &stores, all, services),
-        ),
-    };
-    Some(Restart {
-        warning: reason + advice,
-        procedure,
-    })
+    let mut advice = Restart::default();
+    let rest = obstacle(found, &exesdb_stores(all, services), services).unwrap_or_else(|| {
+        // Print no steps if no replica is known to run. Those for a store that is down would
+        // restart the node without an export.
+        let mut stores = members::of_stores(all, services).into_keys();
+        if stores.any(|store| !is_foreign(store, services)) {
+            advice.procedure = procedure(&[], all, lone, services);
+        }
+        match advice.procedure.is_empty() {
+            true => passive("so restart one only as docs/guides/operate-exesdb.md says"),
+            false => {
+                passive("so restart one only by ") + passive("these steps").role(Role::Reference)
+            }
+        }
+    });
+    advice.warning = passive("An ExESDB node deletes its replica when it stops, ") + rest;
+    Some(advice)
 }
 
 /// Returns the state of each store that is not foreign.
@@ -134,8 +107,8 @@ fn exesdb_stores(all: &[Examined], services: &BTreeMap<NodeName, Services>) -> V
     stores.into_values().collect()
 }
 
-/// Returns the second half of the warning if the procedure cannot work, because an ordinary export
-/// would fail or save only one side.
+/// Returns the second half of the warning if no node may restart now, or beamlink cannot save the
+/// events.
 fn obstacle(
     found: &[Finding],
     stores: &[Judgement],
@@ -159,93 +132,6 @@ fn obstacle(
         return None;
     };
     Some(passive(format!("so restart no node until {condition}")).role(Role::NoRestart))
-}
-
-/// Returns the five steps. The nodes `unknown` have not said which stores they run.
-fn procedure(
-    sources: &[Source<'_>],
-    unknown: &[NodeName],
-    stores: &[Judgement],
-    all: &[Examined],
-    services: &BTreeMap<NodeName, Services>,
-) -> Vec<Steps> {
-    let mut export = new_directory();
-    for source in sources {
-        let command = Backup::of(source.store, source.node).export;
-        export = export.text(". Run ").command(command);
-    }
-    if !unknown.is_empty() {
-        let nodes = listed(unknown);
-        export = export.text(format!(". Do the same for any other store on {nodes}"));
-    }
-    // While a member is down, stopped, stalled or cut off, even one restart can cost the quorum.
-    let lacks_member = |store: &Judgement| {
-        let main = store.sides.first();
-        main.is_some_and(|side| side.nodes.len() < store.members().len())
-            || store.faults.iter().any(|fault| matches!(fault, Stalled(_)))
-    };
-    let begin = match stores.iter().any(lacks_member) {
-        true => "Stop no working member until all members work. Then restart",
-        false => "Restart",
-    };
-    let wait = members::wait(sources.iter().map(|source| source.node), all, services);
-    let restart = passive(format!(
-        "{begin} one node at a time, with `{FIX}`. After each, wait until "
-    )) + wait
-        .text(". For a new cookie or gossip secret, see section 6 of docs/EXESDB.md");
-    vec![
-        fix(all, services),
-        stop_writes(),
-        export.text(". Go on only after success"),
-        restart,
-        finish(sources, |_| true, all, services),
-    ]
-}
-
-/// Returns step 1.
-pub(super) fn fix(all: &[Examined], services: &BTreeMap<NodeName, Services>) -> Steps {
-    match cluster_monitor::fix_commands(all, services) {
-        Some(commands) => passive("Fix the running nodes with ") + commands,
-        None => passive("The running nodes need no fix for ExESDB's defect"),
-    }
-}
-
-/// Returns step 2.
-pub(super) fn stop_writes() -> Steps {
-    passive(
-        "Stop all writes, also beamlink's, and keep them off until step 5. Wait 10 s for those \
-         that are under way. Stop no node or application that contains ExESDB. Section 6 of \
-         docs/EXESDB.md says how",
-    )
-}
-
-/// Returns the beginning of step 3.
-pub(super) fn new_directory() -> Steps {
-    passive(format!(
-        "Create a new directory with `mkdir {RESTART_DIRECTORY}`"
-    ))
-}
-
-/// Returns step 5. `is_whole` says whether step 3 has exported a store, and not its replicas.
-/// Exports of replicas are imported, because a restore could replace a stream with the history of a
-/// replica that lags.
-pub(super) fn finish(
-    sources: &[Source<'_>],
-    is_whole: impl Fn(&str) -> bool,
-    all: &[Examined],
-    services: &BTreeMap<NodeName, Services>,
-) -> Steps {
-    let stores = members::of_stores(all, services);
-    let commands = sources.iter().map(|source| {
-        let backup = Backup::of(source.store, source.node);
-        let members = stores.get(source.store).map(|members| members.all.len());
-        passive("Run ").command(match (is_whole(source.store), members) {
-            (true, Some(1)) => backup.restore + " --alone",
-            (true, _) => backup.restore,
-            (false, _) => backup.import,
-        })
-    });
-    Steps::sentences(commands).text(". Then start the writes, and move the directory away")
 }
 
 #[cfg(test)]

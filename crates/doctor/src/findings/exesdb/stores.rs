@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::faults::{add_replacement, of_full_disks, of_stores};
+use super::faults::{add_replacement, of_full_disks, of_last_members, of_stores};
 use super::foreign::{is_foreign, without_repairs};
 use super::stalls::with_stalls;
 use super::{cluster_monitor, erased, members, version};
@@ -171,6 +171,7 @@ pub(crate) fn of_survey(survey: &Survey) -> Vec<Finding> {
     });
     let mut found = with_losses(&survey.nodes, &survey.services, &ours);
     found.extend(foreign.into_iter().map(erased::of_unconnected));
+    found.extend(of_last_members(&judgements, survey));
     found
 }
 

@@ -245,7 +245,8 @@ fn each_remedy_begins_with_saving_a_lone_replica() {
 const PARAGRAPH: &str = "first save the events of each ExESDB node that runs alone, also one that \
     is not shown here. It deletes them when it stops or meets another node. Run the doctor \
     on its host (docs/BACKUP.md). If it is down, copy its data directory before you start it. \
-    A node loses appends while it boots, so start one only by section 6 of docs/EXESDB.md. ";
+    A node loses appends while it boots, so start one only by the steps in \
+    docs/guides/operate-exesdb.md. ";
 
 /// Beside a new and empty node, the doctor once advised what erased the one that it could not see.
 #[test]
@@ -274,12 +275,11 @@ fn each_report_with_a_fault_first_warns_of_lone_nodes_that_were_not_examined() {
 }
 
 #[test]
-fn the_export_prefers_a_replica_with_events() {
+fn each_replica_but_a_lone_one_is_exported() {
     for (states, expected) in [
-        ([State::Empty, State::Empty], "a@h"),
-        ([State::Empty, State::OneOfTwo], "c@h"),
-        ([State::Restarting, State::OneOfTwo], "c@h"),
-        ([State::Lone, State::OneOfTwo], "c@h"),
+        ([State::Empty, State::Empty], [true, true]),
+        ([State::Restarting, State::OneOfTwo], [true, true]),
+        ([State::Lone, State::OneOfTwo], [false, true]),
     ] {
         let mut survey = survey(states[0]);
         add_node(&mut survey, "c@h", states[1]);
@@ -288,8 +288,12 @@ fn the_export_prefers_a_replica_with_events() {
         let subject = Subject::Node(name("d@h"));
         let mut found = [Finding::new(Code::CookieMismatch, subject, "seen")];
         finish(&mut found, &survey);
-        let export = format!("export before-restart/s.events --store s --node {expected}`");
-        assert!(found[0].remedy.contains(&export), "{}", found[0]);
+        let is_exported = |node| {
+            found[0]
+                .remedy
+                .contains(&format!("export saved/s/{node}.events"))
+        };
+        assert_eq!(["a@h", "c@h"].map(is_exported), expected, "{}", found[0]);
     }
 }
 
@@ -416,7 +420,11 @@ fn one_sentence_is_about_exesdb_if_no_named_node_has_answered() {
             is_needed,
             "{named:?}"
         );
-        assert_eq!(precaution.contains("section 6"), is_needed, "{named:?}");
+        assert_eq!(
+            precaution.contains("operate-exesdb"),
+            is_needed,
+            "{named:?}"
+        );
         assert!(!precaution.contains(". "), "{precaution}");
     }
 }

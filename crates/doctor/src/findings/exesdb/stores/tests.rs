@@ -428,19 +428,15 @@ fn no_working_member_is_restarted_while_another_is_missing() {
     let whole = || cluster("a:abc:a b:abc:a c:abc:a");
     let mut partitioned = whole();
     disconnect_c(&mut partitioned);
-    for (survey, is_missing) in [
-        (whole(), false),
-        (cluster("a:abc:a b:abc:a"), true),
-        (cluster("a:abc:a b:abc:a c:-"), true),
-        (partitioned, true),
+    for survey in [
+        whole(),
+        cluster("a:abc:a b:abc:a"),
+        cluster("a:abc:a b:abc:a c:-"),
+        partitioned,
     ] {
         let remedy = remedy_with_defect(survey, Code::ClusterMonitorCrashes);
-        assert_eq!(
-            remedy.contains("Stop no working member"),
-            is_missing,
-            "{remedy}"
-        );
-        assert!(remedy.contains("--replicas 3 "), "{remedy}");
+        let (before, _) = remedy.split_once("Only then restart").expect(&remedy);
+        assert!(before.contains("--replicas 3 "), "{remedy}");
     }
 }
 
@@ -657,7 +653,8 @@ fn a_loss_that_a_guest_reports_gives_the_restore_of_its_backup() {
         let fault = erased.filter(|finding| finding.severity == crate::Severity::Fault);
         fault.map(|finding| finding.remedy)
     };
-    let run = "On there, as the owner of the backup, run `beamlink events restore '/my backup' \
+    let run = "On there or its Docker host, as root or the owner of the backup, run \
+        `beamlink events restore '/my backup' \
         --store s --node";
     let of_two = remedy("a:ab:b b:ab:b", "zz_maint_ours@there", false).unwrap();
     assert!(of_two.contains(&format!("{run} b@h`")), "{of_two}");
