@@ -47,6 +47,8 @@ pub(crate) enum Role {
     Reference,
     /// The words that point to the procedure for a node that joins its store.
     JoinReference,
+    /// The start of nodes other than those that the finding is about.
+    OtherNodes,
     /// The warning for nodes of which nothing shows that they run ExESDB.
     IfExEsdb,
     /// The advice to repair a store that is not ExESDB's with the tools of its application.

@@ -223,6 +223,15 @@ pub(super) fn explains_separation(finding: &Finding, survey: &Survey) -> bool {
         }
 }
 
+/// Returns whether `finding` is what one sees of `node` if that is down.
+pub(super) fn fits_stopped_node(finding: &Finding, node: &NodeName) -> bool {
+    UNREACHED.contains(&finding.code)
+        && match &finding.subject {
+            Subject::Host(host) => host == node.host(),
+            subject => subject.nodes().contains(node),
+        }
+}
+
 /// Returns whether `finding` says that an EPMD does not list a node. A strategy that dials the
 /// wrong basename causes such findings.
 pub(super) fn is_unregistered(finding: &Finding) -> bool {

@@ -16,7 +16,7 @@ use super::names::if_new_form;
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject, nodes};
-use crate::remedy::{connects, joins, restarts};
+use crate::remedy::{Role, connects, joins, restarts};
 use crate::severity::Severity;
 use crate::survey::{Belonging, Examined, ProbeOutcome, Stage, Survey, Wants, Wish, judge};
 
@@ -514,7 +514,7 @@ fn without_store(survey: &Survey) -> Option<Finding> {
     let seen = "ExESDB's gateway runs there, but no node with a store is connected";
     let finding = Finding::new(Code::NodeAlone, subject(gateways), seen)
         .means("the nodes with the store are down or cut off, so each request fails");
-    let steps = joins("start the nodes with the store if they are down")
+    let steps = joins("start the nodes with the store if they are down").role(Role::OtherNodes)
         + connects(". If one runs, add its name to ").command(command);
     Some(finding.advise(steps))
 }

@@ -86,6 +86,11 @@ pub(crate) fn merges(finding: &Finding) -> bool {
     finding.plan().has_command(Purpose::Delete)
 }
 
+/// Returns whether the advice of `finding` is only to start members, and to wait for them.
+pub(super) fn only_starts_members(finding: &Finding) -> bool {
+    matches!(finding.code, Code::MemberDown | Code::NoQuorum)
+}
+
 /// Returns whether `finding` has the commands that export each side of a store.
 pub(super) fn has_exports(finding: &Finding) -> bool {
     finding.plan().has_command(Purpose::Export)

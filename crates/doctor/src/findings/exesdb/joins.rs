@@ -5,15 +5,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::faults::merges;
+use super::faults::{merges, only_starts_members};
 use super::foreign::is_foreign;
 use super::members;
 use super::restarts::{self, Lone};
 use super::version;
 use crate::NodeName;
-use crate::code::Code;
 use crate::finding::Finding;
-use crate::remedy::{Role, Steps, passive};
+use crate::findings::consequences::fits_stopped_node;
+use crate::remedy::{Role, Steps, joins, passive};
 use crate::survey::{Examined, Services};
 
 const REASON: &str = "An ExESDB node loses appends while it joins its store, ";
@@ -31,10 +31,19 @@ pub(super) fn add_advice(
     stores.retain(|store, _| !is_foreign(store, services));
     let members = BTreeSet::from_iter(stores.values().flat_map(|store| &store.all).copied());
     let may_hold = |node: &NodeName| members.contains(node) || may_hold_store(node, all, services);
-    // `NodeAlone` names the gateways that are left, and not the nodes that must start.
-    let starting = |finding: &Finding| match finding.code {
-        Code::NodeAlone => Vec::new(),
-        _ => finding.subject.nodes().to_vec(),
+    // If no member of a store runs, let each finding about one lead to the steps. The name of a
+    // stopped container does not resolve, and that finding would only advise to repair DNS.
+    let silent = stores.values().filter(|store| store.running.is_empty());
+    let silent = Vec::from_iter(silent.flat_map(|store| &store.all));
+    for finding in found.iter_mut() {
+        let is_of_member = silent.iter().any(|node| fits_stopped_node(finding, node));
+        if is_of_member && !finding.plan().steps.lets_join() {
+            finding.append(joins(""));
+        }
+    }
+    let starting = |finding: &Finding| match finding.plan().steps.has(Role::OtherNodes) {
+        true => Vec::new(),
+        false => finding.subject.nodes().to_vec(),
     };
     let needs_advice = |finding: &Finding| {
         let nodes = starting(finding);
@@ -68,7 +77,7 @@ pub(super) fn add_advice(
     };
     let warning = passive(REASON) + rest;
     for finding in found.iter_mut().filter(|finding| needs_advice(finding)) {
-        let is_only_start = matches!(finding.code, Code::MemberDown | Code::NoQuorum);
+        let is_only_start = only_starts_members(finding);
         finding.revise(|remedy| {
             let advice = &mut remedy.restart;
             // Keep a warning about restarts, because the remedy may need one instead of a start.
@@ -101,6 +110,7 @@ fn may_hold_store(
 mod tests {
     use super::*;
     use crate::cluster::exesdb::fix_command;
+    use crate::code::Code;
     use crate::finding::Subject;
     use crate::findings::stores::tests::cluster;
     use crate::findings::{Context, add_precautions};

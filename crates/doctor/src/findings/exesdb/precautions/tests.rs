@@ -6,7 +6,7 @@ use crate::code::Section;
 use crate::finding::Subject;
 use crate::remedy::{Role, connects, restarts};
 use crate::survey::{
-    Facts, Gateway, Matrix, Obstacle, Reach, Refused, Stage, Store, Stores, Survey,
+    Facts, Gateway, KnownStore, Matrix, Obstacle, Reach, Refused, Stage, Store, Stores, Survey,
 };
 use crate::term::{Atom, Term};
 
@@ -231,14 +231,15 @@ fn each_remedy_begins_with_saving_a_lone_replica() {
         let mut found = report(state, &[code, Code::EpmdDown]);
         let remedy = &found[0].remedy;
         assert!(remedy.starts_with("first save the events"), "{remedy}");
-        assert!(remedy.ends_with(&usual), "{remedy}");
+        assert!(remedy.contains(&usual), "{remedy}");
         let steps = match state {
             State::Unsupported => &["the only member", "cannot export"][..],
             _ => &steps,
         };
         assert!(has_in_order(remedy, steps), "{state:?}: {remedy}");
         assert!(take_precaution(&mut found).is_some());
-        assert_eq!(found[0].remedy, usual, "the text says it once");
+        let own = &found[0].remedy;
+        assert!(own.starts_with(&usual), "the text says it once: {own}");
     }
 }
 
@@ -310,6 +311,30 @@ fn the_steps_for_a_lone_node_replace_the_warning_about_restarts() {
             .contains("export saved-s-c@h.events")
     );
     assert_eq!(found[0].remedy, Code::ClusterMonitorCrashes.remedy());
+}
+
+#[test]
+fn the_last_of_several_members_gets_the_ordinary_steps() {
+    for (members, is_lone) in [(&["a@h"][..], true), (&["a@h", "b@h"], false)] {
+        let mut survey = survey(State::Lone);
+        let facts = survey.nodes[0].facts.as_mut().unwrap();
+        facts.nodes.push(name("g@h"));
+        let guest = survey.services.entry(name("g@h")).or_default();
+        guest.known_stores = vec![KnownStore {
+            store: "s".to_owned(),
+            directory: None,
+            members: members.iter().map(|node| name(node)).collect(),
+        }];
+        let mut found = [Finding::new(
+            Code::NodeUnknown,
+            Subject::Node(name("b@h")),
+            "",
+        )];
+        finish(&mut found, &survey);
+        let remedy = &found[0].remedy;
+        assert_eq!(remedy.contains("export saved-s-a@h"), is_lone, "{remedy}");
+        assert_eq!(remedy.contains("compare saved/s/*"), !is_lone, "{remedy}");
+    }
 }
 
 /// The steps for a lone node save only its own events.

@@ -71,12 +71,16 @@ pub(in crate::findings::exesdb) fn procedure(
             .pattern(commands::wait(nodes.iter().copied(), Count::Unknown))
             .text(" succeeds, where N is the number of nodes with the store"),
     };
+    let absent = members
+        .values()
+        .flat_map(|store| &store.all - &store.running);
+    let absent = Vec::from_iter(BTreeSet::from_iter(absent.cloned()));
     let mut steps = match some_member_runs {
         true => vec![
             fix(all, services),
             stop_writes(&stores),
             export(&stores, &unknown),
-            start("those members that are down", wait),
+            start(&absent, wait),
             passive(
                 "Only then restart the running nodes that need it, one at a time and with that \
                  variable. Wait in the same way after each. For a new cookie or gossip secret, \
@@ -88,7 +92,7 @@ pub(in crate::findings::exesdb) fn procedure(
                 ". If a member runs that has not answered here, take the steps under \"Some \
                  member runs\" in docs/guides/operate-exesdb.md instead",
             ),
-            start("the members", wait),
+            start(&absent, wait),
         ],
     };
     let again = nodes.first().map(|node| {
@@ -196,12 +200,18 @@ fn export(stores: &[Store<'_>], unknown: &[NodeName]) -> Steps {
     step.text(". Go on only after success")
 }
 
-/// Returns the step that starts the `members`, and ends with the `wait` for them.
-fn start(members: &str, wait: Steps) -> Steps {
+/// Returns the step that starts the members, and ends with the `wait` for them. The members
+/// `absent` have not said that they run their store.
+fn start(absent: &[NodeName], wait: Steps) -> Steps {
+    let names = match absent {
+        [] => String::new(),
+        nodes => format!(" (missing now: {})", listed(nodes)),
+    };
     passive(format!(
-        "Copy the data directories of {members}. Then start them with `{FIX}`, 3 s apart. A member \
-         that does not answer may still run, so look before you start it. For a node that runs, \
-         the finding's repair replaces the start. Wait until "
+        "Copy the data directories of the members that are down{names}. Then start them and any \
+         new one with `{FIX}`, 3 s apart. A member that does not answer may still run, so look \
+         before you start it. For a node that runs, the finding's repair replaces the start. Wait \
+         until "
     )) + wait.text(
         ". Change that number if you add or remove a member. If the wait fails, as for `swarm`, \
          keep the writes off, run the repairs that the doctor prints until it finds no fault, and \

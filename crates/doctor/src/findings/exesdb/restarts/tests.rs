@@ -4,7 +4,7 @@ use super::*;
 use crate::cluster::exesdb::{FIX, fix_command};
 use crate::finding::Subject;
 use crate::findings::stores::tests::{cluster, remedy_with_defect};
-use crate::findings::{host_names, reach};
+use crate::findings::{Context, add_precautions, host_names, reach};
 use crate::survey::{Gateway, KnownStore, Survey};
 
 /// Returns the steps that the hint about ExESDB's defect has.
@@ -106,6 +106,7 @@ fn both_entries_have_the_commands_of_the_guide() {
 #[test]
 fn the_wait_counts_the_members_that_the_guest_has_just_seen() {
     let (text, _) = printed(&with_guest(cluster("a:a:a"), true), &["b@h"]);
+    assert!(text.contains("(missing now: b@h, c@h)"), "{text}");
     assert!(
         text.contains("--replicas 3 ") && !text.contains("--alone"),
         "{text}"
@@ -273,5 +274,22 @@ fn only_the_page_reports_a_store_that_has_one_of_several_members_left() {
         let found = super::super::stores::of_survey(&survey).into_iter();
         let found = found.map(|finding| format!("{} {}", finding.code, finding.subject));
         assert_eq!(Vec::from_iter(found), expected, "{views}");
+    }
+}
+
+/// In Docker, the name of a stopped container does not resolve, and that card had no steps.
+#[test]
+fn a_host_that_does_not_resolve_gets_the_steps_if_no_member_of_its_store_runs() {
+    for (host, has_steps) in [("h", true), ("other", false)] {
+        let survey = with_guest(Survey::default(), false);
+        let node = format!("a@{host}").parse().unwrap();
+        let mut found = [host_names::unresolved(&node, String::new())];
+        add_precautions(&mut found, &[], &survey.services, Context::default());
+        let remedy = &found[0].remedy;
+        assert_eq!(
+            remedy.contains("events compare /var/"),
+            has_steps,
+            "{remedy}"
+        );
     }
 }
