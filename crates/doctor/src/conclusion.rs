@@ -5,7 +5,7 @@ use crate::finding::Finding;
 use crate::severity::Severity;
 
 /// The faults with which a cluster or its store does not work, or loses events.
-const GRAVE: [Code; 12] = [
+const GRAVE: [Code; 13] = [
     Code::HostSilent,
     Code::Partitioned,
     Code::MnesiaSplit,
@@ -14,6 +14,7 @@ const GRAVE: [Code; 12] = [
     Code::DiskFull,
     Code::NoQuorum,
     Code::StoreErased,
+    Code::StreamGap,
     Code::WorkerHangs,
     Code::StoreStopped,
     Code::MembersDiffer,

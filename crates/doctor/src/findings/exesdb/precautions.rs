@@ -260,6 +260,17 @@ fn saving(
         passive("Before the writers return, fix all nodes with ").command(fix_command(node))
     }));
     steps.extend(run(commands::import_lone));
+    // Also compare with a known backup, because the store may have been erased before the export.
+    steps.extend(lone.iter().filter_map(|(node, store)| {
+        let (guest, directory) = members::backup_of((*store)?, all, services)?;
+        let compare = commands::of_saved("compare", Some(directory), None, *store, Some(node));
+        let step = passive("Start the writes only if ").command(compare);
+        Some(step.text(format!(
+            " succeeds on {} or its Docker host. Otherwise restore that directory, as \
+             docs/guides/operate-exesdb.md says",
+            guest.host()
+        )))
+    }));
     steps.push(passive("Move the files away once that has succeeded"));
     steps
 }

@@ -73,8 +73,8 @@ fn only_these_remedies_need_no_restart_of_exesdb() {
         crashing-heartbeats kubernetes-forbidden kubernetes-unanswered kubernetes-not-ready \
         gossip-clock-differs reckon-clock-differs gossip-out-of-reach partitioned \
         overlapping-partition missing-edge connection-lost mnesia-split mnesia-stopped \
-        swarm-silent swarm-stuck split-brain disk-full no-quorum store-erased member-down \
-        member-stalled worker-hangs store-stopped members-differ no-leader \
+        swarm-silent swarm-stuck split-brain disk-full no-quorum store-erased stream-gap \
+        member-down member-stalled worker-hangs store-stopped members-differ no-leader \
         exesdb-version-unsupported store-unexamined store-starting certificate-unverifiable \
         certificate-expires-soon strategy-unexamined too-many-nodes guest-sorts-first \
         guest-counted join-hears-nobody other-cluster not-gossip cannot-listen clock-wrong \
@@ -314,7 +314,7 @@ fn the_steps_for_a_lone_node_replace_the_warning_about_restarts() {
 }
 
 #[test]
-fn the_last_of_several_members_gets_the_ordinary_steps() {
+fn the_last_of_several_members_gets_the_ordinary_steps_and_a_lone_node_a_comparison() {
     for (members, is_lone) in [(&["a@h"][..], true), (&["a@h", "b@h"], false)] {
         let mut survey = survey(State::Lone);
         let facts = survey.nodes[0].facts.as_mut().unwrap();
@@ -322,7 +322,7 @@ fn the_last_of_several_members_gets_the_ordinary_steps() {
         let guest = survey.services.entry(name("g@h")).or_default();
         guest.known_stores = vec![KnownStore {
             store: "s".to_owned(),
-            directory: None,
+            directory: Some("/backup".to_owned()),
             members: members.iter().map(|node| name(node)).collect(),
         }];
         let mut found = [Finding::new(
@@ -333,7 +333,8 @@ fn the_last_of_several_members_gets_the_ordinary_steps() {
         finish(&mut found, &survey);
         let remedy = &found[0].remedy;
         assert_eq!(remedy.contains("export saved-s-a@h"), is_lone, "{remedy}");
-        assert_eq!(remedy.contains("compare saved/s/*"), !is_lone, "{remedy}");
+        assert_eq!(remedy.contains("/backup saved/s/*"), !is_lone, "{remedy}");
+        assert!(remedy.contains("events compare /backup "), "{remedy}");
     }
 }
 
