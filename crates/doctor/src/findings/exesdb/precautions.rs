@@ -6,7 +6,7 @@
 //! the examined stores decides only which steps follow.
 //!
 //! A *precaution* is the advice to save the events before following a remedy. A *lone* replica is
-//! that of a node which is the only member of its store.
+//! that of a node which is the only member of its store, unless a guest has seen it with others.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -45,13 +45,14 @@ impl Warning {
                 "It deletes them when it stops or meets another node",
                 "Run the doctor on its host (docs/BACKUP.md)",
                 "If it is down, copy its data directory before you start it",
-                "A node loses appends while it boots, so start one only by section 6 of \
-                 docs/EXESDB.md",
+                "A node loses appends while it boots, so start one only by the steps in \
+                 docs/guides/operate-exesdb.md",
             ],
             Warning::IfExEsdb => &[
                 "save the events of each node that has not answered if it runs ExESDB \
-                 (docs/BACKUP.md), and start it only by section 6 of docs/EXESDB.md: it can lose \
-                 events when it stops, boots or meets another node",
+                 (docs/BACKUP.md), and start it only by the steps in \
+                 docs/guides/operate-exesdb.md: it can lose events when it stops, boots or meets \
+                 another node",
             ],
         };
         let step = |sentence: &&str| match self {
@@ -124,9 +125,18 @@ pub(crate) fn add_precautions(
         let mut steps = found.iter().flat_map(|finding| &finding.plan().commands);
         !steps.any(|(_, command)| Some(command) == export.as_ref())
     });
+    // Give the last of several members the ordinary steps. They also save its replica, and they
+    // wait for the right number of members, and compare the store with the backup.
+    lone.retain(|(node, store)| {
+        !members::known(all, services).any(|(_, known)| {
+            let had_others = known.members.len() > 1 && known.members.contains(node);
+            had_others && *store == Some(known.store.as_str())
+        })
+    });
     restarts::add_advice(found, all, &lone, services);
     let runs_exesdb = |node: &Examined| shows_exesdb(node) || node.has_exesdb(services);
-    if context.expects_exesdb || all.iter().any(runs_exesdb) {
+    let has_backup = members::known(all, services).any(|(_, store)| store.directory.is_some());
+    if context.expects_exesdb || has_backup || all.iter().any(runs_exesdb) {
         joins::add_advice(found, all, &lone, services);
     }
     if warning.is_none() && lone.is_empty() || found.iter().all(is_passive) {
@@ -234,7 +244,7 @@ fn saving(
     ));
     let wait = commands::wait(lone.first().map(|(node, _)| *node), Count::Unknown);
     let wait = passive("Wait until ")
-        .command(wait)
+        .pattern(wait)
         .text(" succeeds, where N is the number of nodes with the store");
     steps.push(match members::of_stores(all, services).len() {
         ..=1 => wait,
@@ -250,6 +260,17 @@ fn saving(
         passive("Before the writers return, fix all nodes with ").command(fix_command(node))
     }));
     steps.extend(run(commands::import_lone));
+    // Also compare with a known backup, because the store may have been erased before the export.
+    steps.extend(lone.iter().filter_map(|(node, store)| {
+        let (guest, directory) = members::backup_of((*store)?, all, services)?;
+        let compare = commands::of_saved("compare", Some(directory), None, *store, Some(node));
+        let step = passive("Start the writes only if ").command(compare);
+        Some(step.text(format!(
+            " succeeds on {} or its Docker host. Otherwise restore that directory, as \
+             docs/guides/operate-exesdb.md says",
+            guest.host()
+        )))
+    }));
     steps.push(passive("Move the files away once that has succeeded"));
     steps
 }

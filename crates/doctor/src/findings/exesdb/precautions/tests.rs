@@ -6,7 +6,7 @@ use crate::code::Section;
 use crate::finding::Subject;
 use crate::remedy::{Role, connects, restarts};
 use crate::survey::{
-    Facts, Gateway, Matrix, Obstacle, Reach, Refused, Stage, Store, Stores, Survey,
+    Facts, Gateway, KnownStore, Matrix, Obstacle, Reach, Refused, Stage, Store, Stores, Survey,
 };
 use crate::term::{Atom, Term};
 
@@ -73,8 +73,8 @@ fn only_these_remedies_need_no_restart_of_exesdb() {
         crashing-heartbeats kubernetes-forbidden kubernetes-unanswered kubernetes-not-ready \
         gossip-clock-differs reckon-clock-differs gossip-out-of-reach partitioned \
         overlapping-partition missing-edge connection-lost mnesia-split mnesia-stopped \
-        swarm-silent swarm-stuck split-brain disk-full no-quorum store-erased member-down \
-        member-stalled worker-hangs store-stopped members-differ no-leader \
+        swarm-silent swarm-stuck split-brain disk-full no-quorum store-erased stream-gap \
+        member-down member-stalled worker-hangs store-stopped members-differ no-leader \
         exesdb-version-unsupported store-unexamined store-starting certificate-unverifiable \
         certificate-expires-soon strategy-unexamined too-many-nodes guest-sorts-first \
         guest-counted join-hears-nobody other-cluster not-gossip cannot-listen clock-wrong \
@@ -231,21 +231,23 @@ fn each_remedy_begins_with_saving_a_lone_replica() {
         let mut found = report(state, &[code, Code::EpmdDown]);
         let remedy = &found[0].remedy;
         assert!(remedy.starts_with("first save the events"), "{remedy}");
-        assert!(remedy.ends_with(&usual), "{remedy}");
+        assert!(remedy.contains(&usual), "{remedy}");
         let steps = match state {
             State::Unsupported => &["the only member", "cannot export"][..],
             _ => &steps,
         };
         assert!(has_in_order(remedy, steps), "{state:?}: {remedy}");
         assert!(take_precaution(&mut found).is_some());
-        assert_eq!(found[0].remedy, usual, "the text says it once");
+        let own = &found[0].remedy;
+        assert!(own.starts_with(&usual), "the text says it once: {own}");
     }
 }
 
 const PARAGRAPH: &str = "first save the events of each ExESDB node that runs alone, also one that \
     is not shown here. It deletes them when it stops or meets another node. Run the doctor \
     on its host (docs/BACKUP.md). If it is down, copy its data directory before you start it. \
-    A node loses appends while it boots, so start one only by section 6 of docs/EXESDB.md. ";
+    A node loses appends while it boots, so start one only by the steps in \
+    docs/guides/operate-exesdb.md. ";
 
 /// Beside a new and empty node, the doctor once advised what erased the one that it could not see.
 #[test]
@@ -274,12 +276,11 @@ fn each_report_with_a_fault_first_warns_of_lone_nodes_that_were_not_examined() {
 }
 
 #[test]
-fn the_export_prefers_a_replica_with_events() {
+fn each_replica_but_a_lone_one_is_exported() {
     for (states, expected) in [
-        ([State::Empty, State::Empty], "a@h"),
-        ([State::Empty, State::OneOfTwo], "c@h"),
-        ([State::Restarting, State::OneOfTwo], "c@h"),
-        ([State::Lone, State::OneOfTwo], "c@h"),
+        ([State::Empty, State::Empty], [true, true]),
+        ([State::Restarting, State::OneOfTwo], [true, true]),
+        ([State::Lone, State::OneOfTwo], [false, true]),
     ] {
         let mut survey = survey(states[0]);
         add_node(&mut survey, "c@h", states[1]);
@@ -288,8 +289,12 @@ fn the_export_prefers_a_replica_with_events() {
         let subject = Subject::Node(name("d@h"));
         let mut found = [Finding::new(Code::CookieMismatch, subject, "seen")];
         finish(&mut found, &survey);
-        let export = format!("export before-restart/s.events --store s --node {expected}`");
-        assert!(found[0].remedy.contains(&export), "{}", found[0]);
+        let is_exported = |node| {
+            found[0]
+                .remedy
+                .contains(&format!("export saved/s/{node}.events"))
+        };
+        assert_eq!(["a@h", "c@h"].map(is_exported), expected, "{}", found[0]);
     }
 }
 
@@ -306,6 +311,31 @@ fn the_steps_for_a_lone_node_replace_the_warning_about_restarts() {
             .contains("export saved-s-c@h.events")
     );
     assert_eq!(found[0].remedy, Code::ClusterMonitorCrashes.remedy());
+}
+
+#[test]
+fn the_last_of_several_members_gets_the_ordinary_steps_and_a_lone_node_a_comparison() {
+    for (members, is_lone) in [(&["a@h"][..], true), (&["a@h", "b@h"], false)] {
+        let mut survey = survey(State::Lone);
+        let facts = survey.nodes[0].facts.as_mut().unwrap();
+        facts.nodes.push(name("g@h"));
+        let guest = survey.services.entry(name("g@h")).or_default();
+        guest.known_stores = vec![KnownStore {
+            store: "s".to_owned(),
+            directory: Some("/backup".to_owned()),
+            members: members.iter().map(|node| name(node)).collect(),
+        }];
+        let mut found = [Finding::new(
+            Code::NodeUnknown,
+            Subject::Node(name("b@h")),
+            "",
+        )];
+        finish(&mut found, &survey);
+        let remedy = &found[0].remedy;
+        assert_eq!(remedy.contains("export saved-s-a@h"), is_lone, "{remedy}");
+        assert_eq!(remedy.contains("/backup saved/s/*"), !is_lone, "{remedy}");
+        assert!(remedy.contains("events compare /backup "), "{remedy}");
+    }
 }
 
 /// The steps for a lone node save only its own events.
@@ -416,7 +446,11 @@ fn one_sentence_is_about_exesdb_if_no_named_node_has_answered() {
             is_needed,
             "{named:?}"
         );
-        assert_eq!(precaution.contains("section 6"), is_needed, "{named:?}");
+        assert_eq!(
+            precaution.contains("operate-exesdb"),
+            is_needed,
+            "{named:?}"
+        );
         assert!(!precaution.contains(". "), "{precaution}");
     }
 }
