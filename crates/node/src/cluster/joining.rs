@@ -74,7 +74,7 @@ pub(super) enum Members {
 enum Rings {
     /// A ring would give keys to this node.
     Accepting,
-    /// The node has not told, or is a release whose boot may start a ring.
+    /// The node has not answered in time, or is a release whose boot may start a ring.
     Unknown,
     /// No ring accepts this node so far, but the node has run for less than two minutes.
     HarmlessSoFar,
@@ -85,6 +85,15 @@ impl Rings {
     fn allow_dial(self) -> bool {
         matches!(self, Rings::HarmlessSoFar | Rings::Harmless)
     }
+}
+
+/// The last check of a node's rings.
+#[derive(Debug, Clone, Copy)]
+struct Check {
+    at: Instant,
+    rings: Rings,
+    /// Whether this or an earlier check has allowed a dial, which may still be under way.
+    was_allowed: bool,
 }
 
 #[derive(Debug)]
@@ -101,6 +110,8 @@ struct State {
 
 /// The joiner of a node.
 pub(crate) struct Joining {
+    /// The configured peers.
+    peers: Vec<NodeName>,
     /// Whether the node has discovery or peers, and so connects by itself.
     finds_peers: bool,
     /// Whether the node was started as a hidden one. The driver then asks no peer for its list.
@@ -110,8 +121,8 @@ pub(crate) struct Joining {
     /// Whether the stage is `Joined`. Each broadcast reads that, so it must need no lock.
     has_joined: AtomicBool,
     state: watch::Sender<State>,
-    /// The last answer of each listed node that is not connected, or may still start a ring.
-    rings: Mutex<HashMap<NodeName, (Instant, Rings)>>,
+    /// The last check of each listed node that is not connected, or may still start a ring.
+    rings: Mutex<HashMap<NodeName, Check>>,
 }
 
 /// Returns how long a listed member must have run before it is dialled. Swarm gives work to the
@@ -123,10 +134,12 @@ pub(super) fn boot_time(config: &MembershipConfig) -> Duration {
 impl Joining {
     pub(crate) fn new(
         config: &MembershipConfig,
+        peers: Vec<NodeName>,
         finds_peers: bool,
         is_hidden: bool,
     ) -> Arc<Joining> {
         Arc::new(Joining {
+            peers,
             finds_peers,
             is_hidden,
             boot: boot_time(config),
@@ -286,7 +299,7 @@ impl Joining {
             let mut informants = self.informants(runtime);
             informants.retain(|peer| !asked.contains(&peer.name));
             let Some(first) = informants.first() else {
-                // Wait for the configured peers, too, because no informant may list them.
+                // Wait for the configured peers, too, because they may be missing from all lists.
                 match dials_peer && timeout_at(end, changes.changed()).await.is_ok() {
                     true => continue,
                     false => break,
@@ -320,6 +333,12 @@ impl Joining {
         if asked.is_empty() || self.informants(runtime).is_empty() {
             return Stage::Idle;
         }
+        dialled.extend(
+            self.peers
+                .iter()
+                .filter(|peer| *peer != runtime.name())
+                .cloned(),
+        );
         for node in dialled.iter().filter(|node| !runtime.is_connected(node)) {
             log!(
                 warn,
@@ -365,33 +384,39 @@ impl Joining {
     }
 
     /// Checks the hash rings of `node` through `informant`, if this node is hidden. For a visible
-    /// node, the visibility does that before each dial.
+    /// node, the visibility does that before each dial. A configured peer is dialled in any case.
     async fn rings(&self, runtime: &Runtime, informant: &NodeName, node: &NodeName) -> Rings {
-        if !runtime.is_hidden() || is_of_guest(node.name()) {
+        if !runtime.is_hidden() || is_of_guest(node.name()) || self.peers.contains(node) {
             return Rings::Harmless;
         }
         let known = self.rings.lock().unpoisoned().get(node).copied();
-        if let Some((checked, rings @ (Rings::Accepting | Rings::Harmless))) = known
-            && checked.elapsed() < RING_CHECK
+        if let Some(Check { at, rings, .. }) = known
+            && rings != Rings::HarmlessSoFar
+            && at.elapsed() < RING_CHECK
         {
             return rings;
         }
         let own = runtime.name();
         let rings = match Signs::of(runtime, node, Some(informant), own, ANSWER).await {
             Ok(signs) if let Some(ring) = signs.ring_for(own) => {
-                if known.is_none_or(|(_, rings)| rings != Rings::Accepting) {
+                if known.is_none_or(|check| check.rings != Rings::Accepting) {
                     log!(warn, "staying away from {node}: {}", ring.explain(own));
                 }
                 Rings::Accepting
             }
             Ok(signs) if signs.may_have_ring_for(own) => return Rings::Unknown,
             Ok(signs) if !signs.is_booted => Rings::HarmlessSoFar,
+            Ok(_) => Rings::Harmless,
             Err(RpcError::Timeout(_) | RpcError::NoConnection(_)) => return Rings::Unknown,
-            // Any other error means that the node or the informant is not a BEAM.
-            Ok(_) | Err(_) => Rings::Harmless,
+            // The node or the informant is not a BEAM, so keep what another informant has found.
+            Err(_) => return known.map_or(Rings::Harmless, |check| check.rings),
         };
-        let checked = (Instant::now(), rings);
-        self.rings.lock().unpoisoned().insert(node.clone(), checked);
+        let check = Check {
+            at: Instant::now(),
+            rings,
+            was_allowed: rings.allow_dial() || known.is_some_and(|check| check.was_allowed),
+        };
+        self.rings.lock().unpoisoned().insert(node.clone(), check);
         rings
     }
 
@@ -409,8 +434,9 @@ impl Joining {
         let informant = self.informants(runtime).choose(&mut rand::rng())?.clone();
         let mut nodes = unconnected_nodes(runtime, &informant).await?;
         // Forget the answer of a node that has left the list, because it may return with a ring.
-        self.rings.lock().unpoisoned().retain(|node, (_, rings)| {
-            let is_watched = *rings == Rings::HarmlessSoFar && runtime.is_connected(node);
+        self.rings.lock().unpoisoned().retain(|node, check| {
+            let is_watched =
+                check.was_allowed && check.rings != Rings::Harmless && runtime.is_connected(node);
             nodes.extend(is_watched.then(|| node.clone()));
             nodes.contains(node)
         });
@@ -418,6 +444,9 @@ impl Joining {
             let was_connected = runtime.is_connected(&node);
             let rings = self.rings(runtime, &informant.name, &node).await;
             if rings == Rings::Accepting && was_connected {
+                // Leave only once. If discovery connects the node again, each further departure
+                // would move the ring's keys again.
+                self.rings.lock().unpoisoned().remove(&node);
                 runtime.disconnect(&node);
             }
             rings.allow_dial().then_some(node)

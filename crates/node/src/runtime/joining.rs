@@ -42,7 +42,7 @@ pub enum NotJoined {
     /// Discovery has found no member, but has received heartbeats that it cannot read.
     #[error(
         "no member of the cluster was found, but heartbeats arrive that this node cannot read: \
-         check the gossip secret and the strategy"
+         check the gossip secret, or give this cluster its own gossip port"
     )]
     HeartbeatsRejected,
     /// The known members are down, or cannot be reached.
@@ -84,11 +84,11 @@ impl NotJoined {
     /// Returns whether a broadcast must fail although it has reached a subscriber: a member is
     /// known to run, or the node has stopped before it could send the message.
     pub(crate) fn fails_broadcast(&self) -> bool {
-        use NotJoined::{Pending, Refused, Stopped, Unanswered};
+        use NotJoined::{HeartbeatsRejected, Pending, Refused, Stopped, Unanswered};
 
         matches!(
             self,
-            Refused { .. } | Pending { .. } | Unanswered(_) | Stopped
+            HeartbeatsRejected | Refused { .. } | Pending { .. } | Unanswered(_) | Stopped
         )
     }
 }

@@ -24,12 +24,14 @@ impl Driver {
         self.joining.note(members, dials_peer);
     }
 
-    /// Counts heartbeats that cannot be read as those of a member. Two instances with the same
-    /// wrong secret would otherwise take each other for the cluster.
+    /// Assumes a missing member if heartbeats have arrived that need another secret. Two instances
+    /// with the same wrong secret would otherwise take each other for the cluster.
     fn unread_member(&self) -> Option<NotJoined> {
+        use VerdictKind::{EncryptedButNoSecret, PlainButSecret, Undecryptable};
+
         let heard = self.shared.traffic().datagrams();
-        let read = heard.of(VerdictKind::Heartbeat) + heard.of(VerdictKind::OwnEcho);
-        (heard.total() > read).then_some(NotJoined::HeartbeatsRejected)
+        let mut kinds = [Undecryptable, EncryptedButNoSecret, PlainButSecret].into_iter();
+        (kinds.any(|kind| heard.of(kind) > 0)).then_some(NotJoined::HeartbeatsRejected)
     }
 
     /// Returns why a known member is not connected. It prefers a member that runs.

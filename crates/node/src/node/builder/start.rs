@@ -276,7 +276,8 @@ impl NodeBuilder {
         let dials = self.cluster.dials;
         let finds_peers =
             self.gossip.is_some() || !self.strategies.is_empty() || !self.peers.is_empty();
-        let joining = Joining::new(&self.cluster, finds_peers, self.hidden);
+        let peers = self.peers.iter().map(|(peer, _)| peer.clone()).collect();
+        let joining = Joining::new(&self.cluster, peers, finds_peers, self.hidden);
         // A supervised program follows the list of its parent instead.
         if self.parent.is_none() {
             runtime.join_by(joining.clone());

@@ -286,8 +286,8 @@ impl PubSub {
         Ok(())
     }
 
-    /// Fails if no node runs the PubSub. If this node `has_cluster`, a peer that does not deny the
-    /// PubSub counts as running it. Otherwise only a peer that confirms it does.
+    /// Fails if no node runs the PubSub. `has_cluster` says that this node is connected to its
+    /// cluster. A silent peer then counts as running the PubSub, and otherwise does not.
     async fn check_running(&self, has_cluster: bool) -> Result<(), PubSubError> {
         let is_denied = self.existence.is_denied(&self.runtime, &self.group).await;
         if self.existence.is_known() || has_cluster && !is_denied {
