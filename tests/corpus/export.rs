@@ -37,15 +37,12 @@ fn check_continuous(bytes: &[u8]) {
     check(&export);
 }
 
-/// The records that an import would store are sorted, have no gap, and can be exported again.
+/// The records that an import would store are sorted, and can be exported again.
 fn check(bytes: &[u8]) {
     let (records, _) = read(bytes);
     assert!(records.is_sorted_by(|one, next| one.key < next.key));
     let mut encoder = Encoder::new();
-    for (at, record) in records.iter().enumerate() {
-        if record.key.source.is_none() && record.key.version > 0 {
-            assert!(record.key.continues(&records[at - 1].key));
-        }
+    for record in &records {
         encoder.add(record).unwrap();
     }
     assert_eq!(read(&encoder.finish()), (records, true));

@@ -124,6 +124,9 @@ fn an_erased_store_is_reported_and_restored(ground: &mut OpenStore) {
 
     wipe(ground);
     ground.append("order", Any, "newer").unwrap();
+    let late = ground.store.snapshots("late-source", "order");
+    ground.run(late.save(0, &state)).unwrap();
+    wait_until_saved(path, "late-source");
     guest.wait_for_missing(3);
     let ready: Value = serde_json::from_str(&guest.get("/readyz")).unwrap();
     let warning = ready["warnings"][0].as_str().unwrap();
@@ -156,6 +159,7 @@ fn an_erased_store_is_reported_and_restored(ground: &mut OpenStore) {
         start(ground, &format!("import {shown}/reg_gh/restored/.."), ""),
         0,
     );
+    // The file still has the late snapshot that the restore has deleted.
     assert!(said.starts_with("stored nothing"), "{said}");
     let empty = tempfile::tempdir().unwrap();
     let said = output(
@@ -175,9 +179,12 @@ fn an_overwritten_event_is_kept_without_an_alarm(ground: &mut OpenStore) {
     guest.wait_for("overwritten", 1);
     guest.wait_for_missing(0);
     assert_eq!(names(directory.path()), "000001.events");
-    done(ground, &format!("compare {}", directory.path().display()));
+    let said = done(ground, &format!("compare {}", directory.path().display()));
+    assert!(said.contains("has overwritten 1 of the events"), "{said}");
+    assert!(!said.contains("has all"), "{said}");
     let ready: Value = serde_json::from_str(&guest.get("/readyz")).unwrap();
     let command = ready["warnings"][0].as_str().unwrap().split('`').nth(1);
+    run(ground, &directory, said.split('`').nth(1).unwrap(), 0);
     run(ground, &directory, command.unwrap(), 0);
     assert_eq!(ground.ids("raced"), "winner later");
     assert_eq!(ground.ids("raced.conflict-1"), "loser");

@@ -15,8 +15,9 @@ use crate::eventstore::sides::run;
 fn a_stream_with_a_gap_does_not_keep_the_other_streams_out_of_the_store() {
     on_ground(&[
         a_restore_leaves_it_out_and_fails,
-        keep_both_sets_aside_only_the_events_that_it_lacks,
+        keep_both_leaves_it_out_and_fails,
         an_import_does_not_continue_it,
+        an_export_saves_it_and_the_checks_fail,
     ]);
 }
 
@@ -71,19 +72,53 @@ fn a_restore_leaves_it_out_and_fails(ground: &mut OpenStore) {
     assert!(said.contains(r#""streams":["gap"]"#), "{said}");
 }
 
-fn keep_both_sets_aside_only_the_events_that_it_lacks(ground: &mut OpenStore) {
+fn keep_both_leaves_it_out_and_fails(ground: &mut OpenStore) {
     let directory = erase(ground, &[(4, 4)]);
-    for _ in 0..2 {
-        let import = "beamlink events import saved --keep-both";
-        run(ground, &directory, import, 0);
-        assert_eq!(ground.ids("gap.conflict-1"), "a b c d");
-        assert_eq!(length(ground, "gap.conflict-2"), 0);
-    }
+    run(ground, &directory, "beamlink events export first", 0);
+    let import = "beamlink events import first saved --keep-both";
+    let said = run(ground, &directory, import, 17);
+    assert!(said.contains(r#"not restored: ["gap"]"#), "{said}");
+    let lengths = ["gap", "gap.conflict-1", "long"].map(|name| length(ground, name));
+    assert_eq!(lengths, [1, 0, 250]);
+}
+
+fn an_export_saves_it_and_the_checks_fail(ground: &mut OpenStore) {
+    let directory = erase(ground, &[(0, 0), (3, 3), (4, 9)]);
+    ground.append("next", Any, "z").unwrap();
+    let said = run(ground, &directory, "beamlink events export now 2>&1", 0);
+    assert!(said.contains("\"gap\" has a gap at version 1"), "{said}");
+    assert!(said.contains("4 events in 2 streams"), "{said}");
+    let said = run(ground, &directory, "beamlink events compare now", 17);
+    assert!(said.contains("has a gap in the stream gap"), "{said}");
+    let doctor = format!(
+        "beamlink doctor {} --only exesdb --json",
+        ground.cluster.members[0].name()
+    );
+    let said = run(ground, &directory, &doctor, 1);
+    assert_eq!(said.matches("reg_gh has a gap in").count(), 1, "{said}");
+
+    // The event after the gap would fit the end of this other history.
+    wipe(ground);
+    let leader = ground.leader();
+    let put = r#":khepri.put(:reg_gh, [:streams, "gap", "000003"], :persistent_term.get(3))"#;
+    assert_eq!(ground.ask(leader, put), ":ok");
+    run(ground, &directory, "beamlink events export stray", 0);
+    wipe(ground);
+    ground.append("gap", Any, "x y z").unwrap();
+    run(ground, &directory, "beamlink events import stray", 17);
+    assert_eq!(ground.ids("gap"), "x y z");
+
+    wipe(ground);
+    run(ground, &directory, "beamlink events import now", 17);
+    let import = "beamlink events import now --keep-both";
+    run(ground, &directory, import, 0);
+    let ids = ["gap", "gap.conflict-1"].map(|name| ground.ids(name));
+    assert_eq!(ids, ["a", "d late-e"]);
+    run(ground, &directory, "beamlink events compare now", 0);
 }
 
 fn an_import_does_not_continue_it(ground: &mut OpenStore) {
-    // Version 0 is created without a condition on its stream, so the second case gains it.
-    for (places, expected) in [(&[(0, 0), (1, 1), (4, 9)][..], 3), (&[(4, 9)], 2)] {
+    for (places, expected) in [(&[(0, 0), (1, 1), (4, 9)][..], 3), (&[(4, 9)], 1)] {
         let directory = erase(ground, places);
         let said = run(ground, &directory, "beamlink events import saved 2>&1", 17);
         assert!(said.contains("all others are imported"), "{said}");

@@ -3,15 +3,18 @@
 
 use std::fs;
 use std::sync::Mutex;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use beamlink::eventstore::Expected::Any;
 use beamlink::eventstore::{BackupError, Payload, RestoreStage};
 use beamlink::otp::erpc::Script;
 use serde_json::{Value, json};
+use tokio::sync::Notify;
 
-use crate::eventstore::backup::{export, wipe};
-use crate::eventstore::commands::{done, output, start};
+use crate::eventstore::backup::{export, length, wipe};
+use crate::eventstore::commands::{done, events, output, start};
 use crate::eventstore::ground::{LIMIT, OpenStore, on_ground};
 use crate::eventstore::sides::run;
 
@@ -24,8 +27,15 @@ fn the_command_gives_an_erased_store_its_history_back() {
 }
 
 #[test]
+#[ignore = "system"]
+fn a_restore_replaces_a_stream_in_pieces() {
+    on_ground(&[an_interrupted_one_is_finished_by_the_next]);
+}
+
+#[test]
 fn a_restore_yields_to_writers() {
     on_ground(&[
+        an_operation_refuses_a_setting_that_it_would_ignore,
         the_log_shows_each_kind_of_append,
         it_waits_until_the_writes_have_stopped,
         a_stream_that_changes_after_the_plan_is_left_as_it_is,
@@ -53,7 +63,7 @@ fn the_files_of_0_3_0_are_restored(ground: &mut OpenStore) {
     );
     let said = done(ground, &format!("restore {file}"));
     assert!(
-        said.contains("stored 6 events and 1 snapshot, with 1 more event"),
+        said.contains("stored 6 events and 0 snapshots, with 1 more event"),
         "{said}"
     );
     for (stream, ids) in [
@@ -73,6 +83,7 @@ fn it_shows_its_plan_and_then_replaces_the_late_events(ground: &mut OpenStore) {
         ground.append(stream, Any, ids).unwrap();
     }
     save_snapshot(ground, "account", 1, "saved");
+    save_snapshot(ground, "quiet", 0, "saved");
     fs::write(directory.path().join("my export"), export(ground)).unwrap();
     wipe(ground);
     ground.append("account", Any, "x y").unwrap();
@@ -87,7 +98,18 @@ fn it_shows_its_plan_and_then_replaces_the_late_events(ground: &mut OpenStore) {
         17,
     );
     assert!(export(ground) == before);
-    let [account, outgrown, totals, _, command] = Vec::from_iter(said.lines())[..] else {
+    let [
+        account,
+        outgrown,
+        unsaved,
+        totals,
+        deleted,
+        omitted,
+        _,
+        _,
+        command,
+    ] = Vec::from_iter(said.lines())[..]
+    else {
         panic!("{said}");
     };
     assert!(
@@ -102,10 +124,11 @@ fn it_shows_its_plan_and_then_replaces_the_late_events(ground: &mut OpenStore) {
         outgrown.starts_with("outgrown: the store (2 events"),
         "{said}"
     );
-    assert!(
-        totals.contains("in place of 2 stored events and 1 snapshot"),
-        "{said}"
-    );
+    assert!(unsaved.contains("has 4 events that no file has"), "{said}");
+    assert!(totals.contains("in place of 2 stored events"), "{said}");
+    assert!(totals.ends_with("create 1 stream, and extend 0."), "{said}");
+    assert!(deleted.contains("delete 1 stored snapshot"), "{said}");
+    assert!(omitted.contains("leave out 1 saved snapshot"), "{said}");
 
     let said = run(
         ground,
@@ -124,13 +147,77 @@ fn it_shows_its_plan_and_then_replaces_the_late_events(ground: &mut OpenStore) {
     ] {
         assert_eq!(ground.ids(stream), ids);
     }
-    for (stream, state) in [("account", "saved"), ("account.conflict-1", "late")] {
-        assert_eq!(snapshots(ground, stream), [1]);
-        let loaded = ground.run(ground.store.snapshots("sum", stream).load(1));
-        assert_eq!(loaded.unwrap(), Payload::new(state).ok());
-    }
+    let kept = ["account", "account.conflict-1", "quiet"].map(|name| snapshots(ground, name));
+    assert_eq!(kept, [vec![], vec![], vec![0]]);
     assert_eq!(ground.ask(0, r#"append("account", "next")"#), "{:ok, 3}");
     run(ground, &directory, "beamlink events compare 'my export'", 0);
+}
+
+fn an_interrupted_one_is_finished_by_the_next(ground: &mut OpenStore) {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("saved");
+    let ids =
+        |prefix, count| Vec::from_iter((0..count).map(|at| format!("{prefix}{at}"))).join(" ");
+    let (saved, late) = (ids("saved-", 1200), ids("late-", 1100));
+    ground.append("long", Any, &saved).unwrap();
+    fs::write(&file, export(ground)).unwrap();
+    wipe(ground);
+    ground.append("long", Any, &late).unwrap();
+
+    // Cancel the restore after its first command.
+    let (first, is_writing) = (Notify::new(), AtomicBool::new(false));
+    let backup = ground.store.backup().replace(true);
+    let backup = backup.on_stage(|stage| is_writing.store(stage == RestoreStage::Writing, Relaxed));
+    let backup = backup.on_progress(|_, _| {
+        if is_writing.load(Relaxed) {
+            first.notify_one();
+        }
+    });
+    ground.run(async {
+        tokio::select! {
+            biased;
+            () = first.notified() => {}
+            result = backup.restore([&file]) => panic!("{result:?}"),
+        }
+    });
+    assert_eq!(length(ground, "long.conflict-1"), 1001);
+    run(ground, &directory, "beamlink events compare saved", 17);
+    let import = "beamlink events import saved --keep-both";
+    assert!(run(ground, &directory, import, 17).contains("half replaced"));
+
+    ground.append("long", Any, "between").unwrap();
+    let restore = "beamlink events restore saved --replace";
+    run(ground, &directory, restore, 0);
+    run(ground, &directory, "beamlink events compare saved", 0);
+    let stored = |stream| {
+        let events = ground.run(ground.store.read(stream).all()).unwrap();
+        Vec::from_iter(events.into_iter().map(|event| event.id)).join(" ")
+    };
+    assert!(stored("long") == saved);
+    assert!(stored("long.conflict-1") == format!("{late} between"));
+}
+
+fn an_operation_refuses_a_setting_that_it_would_ignore(ground: &mut OpenStore) {
+    let (file, backup) = (tempfile::NamedTempFile::new().unwrap(), || {
+        ground.store.backup()
+    });
+    let (node, open) = (ground.cluster.members[0].name(), || file.reopen().unwrap());
+    let replica = backup().replica_of(&node.parse().unwrap());
+    let errors = [
+        ground.run(replica.compare(open())).err(),
+        ground.run(backup().keep_both(true).import(open())).err(),
+        ground.run(backup().replace(true).import_file(open())).err(),
+        ground.run(backup().alone(true).save(file.path())).err(),
+        ground.run(backup().keep_both(true).restore([&file])).err(),
+    ];
+    let settings = errors.map(|error| match error {
+        Some(BackupError::UnusedSetting { setting, .. }) => setting,
+        other => panic!("{other:?}"),
+    });
+    let expected = ["replica_of", "keep_both", "replace", "alone", "keep_both"];
+    assert_eq!(settings, expected);
+    let exported = events(ground, "export - --force").output().unwrap();
+    assert!(exported.status.success(), "{exported:?}");
 }
 
 /// A listing finds each event in the end, so only this shows that the Raft log is understood.

@@ -177,8 +177,14 @@ impl Action for Import {
             inputs.extend(files_of(&store, path, file).await?);
         }
         let (mut imported, count) = (Imported::default(), inputs.len());
+        let mut left_out = None;
         for (path, file) in inputs {
-            let one = self.import(&store, &path, file, count > 1).await?;
+            // Go on after a stream was left out. A gap fails the import of every file, so the next
+            // ones would never be stored.
+            let result = self.import(&store, &path, file, count > 1).await?;
+            let Ok(one) = result.map_err(|error| left_out = Some(error)) else {
+                continue;
+            };
             imported.counts.streams += one.counts.streams;
             imported.counts.events += one.counts.events;
             imported.counts.snapshots += one.counts.snapshots;
@@ -187,6 +193,11 @@ impl Action for Import {
             imported.stored_is_lower_bound |= one.stored_is_lower_bound;
             imported.renamed += one.renamed;
             imported.omitted_snapshots += one.omitted_snapshots;
+        }
+        if let Some(error) = left_out {
+            return Err(Failure::remote(format!(
+                "{error}. All other streams are imported"
+            )));
         }
         let (events, snapshots) = (imported.stored_events, imported.stored_snapshots);
         let both = format!("{} and {}", of(events, "event"), of(snapshots, "snapshot"));
@@ -254,13 +265,14 @@ impl Import {
         Ok(file)
     }
 
+    /// Imports one file. The inner error says which streams were left out of a finished import.
     async fn import(
         &self,
         store: &Store,
         path: &Path,
         file: File,
         is_one_of_several: bool,
-    ) -> Result<Imported, Failure> {
+    ) -> Result<Result<Imported, BackupError>, Failure> {
         let is_checked_first = file.metadata().is_ok_and(|file| file.is_file());
         let progress = Progress::new("imported");
         let backup = store.backup().keep_both(self.keep_both);
@@ -272,7 +284,10 @@ impl Import {
             }
         };
         let imported = until_signal(import, Exit::Remote, CONTINUE).await?;
-        imported.map_err(|error| match error {
+        if let Err(BackupError::Gap(_) | BackupError::HalfReplaced(_)) = imported {
+            return Ok(imported);
+        }
+        imported.map(Ok).map_err(|error| match error {
             BackupError::Store(error) => incomplete(error.into()),
             BackupError::Format(error) => {
                 Import::refused(path, &error, is_checked_first, is_one_of_several)

@@ -57,18 +57,20 @@ impl Action for Compare {
 }
 
 impl Compare {
-    /// Says what the store has, and what only the files have although nothing is missing.
+    /// Returns the first line of a successful comparison. It counts the overwritten events or the
+    /// snapshots that the store lacks although they do not fail the comparison.
     fn success(&self, store: &Store, compared: &Compared) -> String {
         let (name, files) = (store.name(), of(compared.files.len() as u64, "file"));
         match (compared.overwritten, compared.omitted_snapshots) {
             (0, 0) => format!("{name} has all that is in {files}"),
             (0, omitted) => format!(
-                "{name} has all events of {files}. A restore would leave out the {} that it lacks",
-                of(omitted, "snapshot")
+                "{name} has all events of {files}. It lacks {} that the application may have \
+                 deleted, or that may describe another history",
+                of(omitted, "saved snapshot")
             ),
             (overwritten, _) => format!(
-                "{name} was not erased, but has overwritten {overwritten} of the events in \
-                 {files}. `{} --keep-both` stores them in conflict streams",
+                "{name} has overwritten {overwritten} of the events in {files}, and has the \
+                 others. `{} --keep-both` stores the overwritten ones in conflict streams",
                 command("import", &self.files, store, &self.flags)
             ),
         }

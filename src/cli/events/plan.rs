@@ -43,7 +43,8 @@ pub(super) fn result(store: &str, plan: &RestorePlan) -> Answer {
         "nothing".to_owned()
     };
     lines.extend(left_out(plan, "was"));
-    let exception = match plan.gaps.is_empty() && plan.half_replaced.is_empty() {
+    let is_whole = plan.gaps.is_empty() && plan.half_replaced.is_empty();
+    let exception = match is_whole {
         true => "",
         false => " but those of the streams that were left out",
     };
@@ -60,7 +61,7 @@ pub(super) fn result(store: &str, plan: &RestorePlan) -> Answer {
             "Rebuild each projection of all streams, and those of these streams: {}",
             plan.rebuild.join(", ")
         ));
-    } else if plan.restored_events > 0 {
+    } else if plan.restored_events > 0 && is_whole {
         let advice = "No history has changed. Rebuild only the projections whose Elixir \
                       subscribers ran meanwhile, because they got the restored events as new ones.";
         lines.push(advice.to_owned());

@@ -2,6 +2,7 @@
 //! one. That lists all versions, so only a visit does it, and a running node does not.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use futures_util::future::join_all;
 
@@ -10,6 +11,9 @@ use super::peer::Peer;
 use super::services::Services;
 use crate::otp::erpc::{RpcError, Script};
 use crate::term::{Atom, Term};
+
+/// The time limit for an answer. A replica needs seconds to list millions of versions.
+const LIMIT: Duration = Duration::from_secs(30);
 
 /// Asks some of the `nodes`, and adds the answers to their services.
 pub(super) async fn ask(mut nodes: Vec<(Peer<'_>, &mut Services)>) {
@@ -28,7 +32,7 @@ pub(super) async fn ask(mut nodes: Vec<(Peer<'_>, &mut Services)>) {
         }
     }
     let questions = chosen.into_iter().map(|((store, _), (_, index))| {
-        let peer = nodes[index].0;
+        let peer = nodes[index].0.with_limit(LIMIT);
         async move { (index, streams(peer, &store).await, store) }
     });
     for (index, streams, store) in join_all(Vec::from_iter(questions)).await {

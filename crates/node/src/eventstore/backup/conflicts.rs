@@ -3,6 +3,7 @@
 //! A *conflict stream*, `STREAM.conflict-N`, has events that do not fit into `STREAM`. A *family*
 //! is a stream with all its conflict streams. A store has an event if its family has it.
 
+use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hasher as _};
 
 use bytes::Bytes;
@@ -13,6 +14,8 @@ use super::table::Table;
 use crate::term::{Atom, Term};
 
 const SUFFIX: &[u8] = b".conflict-";
+/// Commanded's adapter puts this before an aggregate's id, with which its stream's name ends.
+const COMMANDED: &[u8] = b"snapshots-";
 /// The fields of an event that say where it is stored.
 const PLACE: [&str; 2] = ["event_stream_id", "event_number"];
 
@@ -92,6 +95,30 @@ pub(super) fn family_events<'a>(table: &'a Table, stream: &Term) -> Vec<&'a [u64
     let own = names.chain(atom.map(Term::Atom));
     let own = own.map(|name| table.events(&name));
     Vec::from_iter(own.chain(conflicts.map(|(_, events)| events.as_slice())))
+}
+
+/// A set of families. It keeps their names reversed, so that it can find them by their ends.
+pub(super) struct Families(BTreeSet<Vec<u8>>);
+
+impl Families {
+    pub(super) fn of<'a>(streams: impl IntoIterator<Item = &'a Term>) -> Families {
+        Families(streams.into_iter().map(family).map(reversed).collect())
+    }
+
+    /// Returns whether `snapshot` belongs to one of these families.
+    pub(super) fn own(&self, snapshot: &Key) -> bool {
+        let name = family(&snapshot.stream);
+        let has_end = |end: Vec<u8>| {
+            let next = self.0.range::<Vec<u8>, _>(&end..).next();
+            next.is_some_and(|name| name.starts_with(&end))
+        };
+        let id = name.strip_prefix(COMMANDED);
+        self.0.contains(&reversed(name)) || id.map(reversed).is_some_and(has_end)
+    }
+}
+
+fn reversed(name: &[u8]) -> Vec<u8> {
+    name.iter().rev().copied().collect()
 }
 
 /// Returns the versions at which `history` has another event than `other`, or `other` has none.

@@ -1,13 +1,15 @@
 //! Creates the records of an export in a store, as they arrive.
 
+use std::collections::BTreeMap;
 use std::io::{BufReader, Read};
 
 use super::error::BackupError;
-use super::format::{Counts, FormatError, Reader};
+use super::format::{Counts, FormatError, Key, Reader};
 use super::requests::{self, Obstacle, Records as _};
 use super::writer::{Sender, Size, Writer, compact_after, read_ahead};
 use crate::eventstore::fetch::Limit;
 use crate::eventstore::store::Store;
+use crate::term::Term;
 
 /// The result of an import.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -48,8 +50,8 @@ pub(super) async fn import(
         let known = writer.obstacles.len();
         writer.write(store, batch).await?;
         let mut new = writer.obstacles[known..].iter();
-        // An event does not fit the end of its stream if the store was reset, or if the store or
-        // the export has a gap there. Stop in the first case. The second one counts as a conflict.
+        // An event does not fit the end of its stream if the store was reset, or if the stream has
+        // a gap. Stop in the first case. The second one counts as a conflict.
         if new.any(|(_, obstacle)| *obstacle == Obstacle::Missing)
             && let Some(first) = &writer.first
         {
@@ -58,7 +60,10 @@ pub(super) async fn import(
         progress(done);
     }
     compact_after(store, writer.events + writer.snapshots).await;
-    let counts = reading.await?;
+    let (counts, mut gaps) = reading.await?;
+    gaps.retain(|stream, _| !writer.closed.contains(stream));
+    let after_gaps = gaps.into_values().map(|key| (key, Obstacle::Missing));
+    writer.obstacles.extend(after_gaps);
     // Read the first record again, to detect a reset of the store during the import.
     if let Some(first) = &writer.first {
         requests::confirm(store, first).await?;
@@ -76,14 +81,29 @@ pub(super) async fn import(
     })
 }
 
-fn read(input: impl Read, limit: Limit, sender: &mut Sender) -> Result<Counts, FormatError> {
+/// Sends the records of an export, but nothing of a stream from its gap on. Those events could fit
+/// the end of another history. Returns the counts, and the first event after each gap.
+fn read(
+    input: impl Read,
+    limit: Limit,
+    sender: &mut Sender,
+) -> Result<(Counts, BTreeMap<Term, Key>), FormatError> {
     let mut reader = Reader::within(BufReader::new(input), limit)?;
+    let (mut gaps, mut previous) = (BTreeMap::new(), None);
     loop {
         let (offset, terms) = (reader.offset, reader.terms);
         let Some(record) = reader.next()? else {
-            return Ok(reader.counts);
+            return Ok((reader.counts, gaps));
         };
-        let (bytes, terms) = (reader.offset - offset, reader.terms - terms);
-        sender.push((record, Size { bytes, terms }))?;
+        let key = &record.key;
+        let before = previous.replace(key.clone());
+        let continues = before.is_some_and(|before| key.continues(&before));
+        if key.source.is_none() && key.version > 0 && !continues {
+            gaps.entry(key.stream.clone()).or_insert(key.clone());
+        }
+        if !gaps.contains_key(&key.stream) {
+            let (bytes, terms) = (reader.offset - offset, reader.terms - terms);
+            sender.push((record, Size { bytes, terms }))?;
+        }
     }
 }

@@ -6,6 +6,7 @@ use std::os::unix::fs::FileExt as _;
 
 use tokio::task::spawn_blocking;
 
+use super::conflicts::{Families, is_conflict};
 use super::format::{Counts, Encoder, FormatError, LARGEST, Reader, Record};
 use super::table::Table;
 use crate::eventstore::fetch::Limit;
@@ -25,7 +26,13 @@ impl Input {
         let start = file.stream_position()?;
         let reader = Reader::of_any_version(BufReader::new(&file), limit)?;
         let index = reader.is_continuous.then(|| Index::of(reader, |_| {}));
-        let index = index.transpose()?;
+        let mut index = index.transpose()?;
+        // Leave out the snapshots of streams that have a conflict stream. The file keeps a snapshot
+        // that a restore has deleted, beside the history that has replaced its own.
+        if let Some(Index { offsets }) = &mut index {
+            let doubtful = Families::of(offsets.streams.keys().filter(|name| is_conflict(name)));
+            offsets.snapshots.retain(|key, _| !doubtful.own(key));
+        }
         Ok(Input { file, start, index })
     }
 

@@ -24,7 +24,7 @@ mod writer;
 use std::convert::Infallible;
 use std::fmt;
 use std::fs::File;
-use std::io::Read;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -185,8 +185,11 @@ impl<'a> Backup<'a> {
             ("alone", self.wait.is_alone),
             ("protect_exesdb", !self.wait.protects),
         ];
+        // Only the export of a replica can be incomplete.
+        let is_used =
+            |name| used.contains(&name) && (name != "allow_incomplete" || self.replica.is_some());
         let mut settings = settings.into_iter();
-        match settings.find(|(name, is_set)| *is_set && !used.contains(name)) {
+        match settings.find(|(name, is_set)| *is_set && !is_used(*name)) {
             Some((setting, _)) => Err(BackupError::UnusedSetting { operation, setting }),
             None => Ok(()),
         }
@@ -224,8 +227,11 @@ impl<'a> Backup<'a> {
     /// # use beamlink::eventstore::{BackupError, Store};
     /// # async fn example(store: Store) -> Result<(), BackupError> {
     /// for (path, file) in store.backup().open_files("/var/backups/ex_esdb").await? {
-    ///     let imported = store.backup().keep_both(true).import_file(file).await?;
-    ///     println!("{}: {} events were missing", path.display(), imported.stored_events);
+    ///     match store.backup().keep_both(true).import_file(file).await {
+    ///         Ok(imported) => println!("{} events were missing", imported.stored_events),
+    ///         // Go on, because a gap in one stream fails the import of every file.
+    ///         Err(error) => eprintln!("{}: {error}", path.display()),
+    ///     }
     /// }
     /// # Ok(())
     /// # }
@@ -351,6 +357,10 @@ impl<'a> Backup<'a> {
     pub async fn import_file(self, file: File) -> Result<Imported, BackupError> {
         self.check_settings("import_file", &["keep_both"])?;
         if !file.metadata().map_err(FormatError::Read)?.is_file() {
+            if self.keep_both {
+                let reason = "`keep_both` reads it twice, so it must be a regular file";
+                return Err(FormatError::Read(io::Error::other(reason)).into());
+            }
             return self.import(file).await;
         }
         let limit = self.store.limit();
@@ -392,8 +402,8 @@ impl<'a> Backup<'a> {
 
     /// Compares the store with all `paths` together, as `beamlink events compare` does. They are
     /// those of [`Backup::restore`], and the result [is intact](Compared::is_intact) after that has
-    /// succeeded. Unlike [`Backup::compare`], it also misses the snapshots of a continuous backup's
-    /// file that has the mark of a loss.
+    /// succeeded. Unlike [`Backup::compare`], it sees whether a continuous backup's file has the
+    /// mark of a loss. The lost snapshots of such a file then count as missing.
     ///
     /// ```no_run
     /// # use beamlink::eventstore::{BackupError, Store};

@@ -135,7 +135,8 @@ pub struct Compared {
     /// The number of further events that only a continuous backup has, because the store has
     /// overwritten them. [`keep_both`](crate::eventstore::Backup::keep_both) imports them.
     pub overwritten: u64,
-    /// The number of saved snapshots that the store lacks, and that a restore would leave out.
+    /// The number of saved snapshots that the store lacks, but that do not count as missing. A
+    /// restore would leave them out, or only a continuous backup's file without a mark has them.
     pub omitted_snapshots: u64,
     /// The stored streams that have a gap, as in [`RestorePlan::gaps`].
     pub gaps: Vec<String>,

@@ -351,7 +351,8 @@ impl Copier {
     ) -> Result<(), Failure> {
         let length = self.table.events(&key.stream).len() as u64;
         let is_after_gap = self.after_gaps.remove(&key) && key.version > length;
-        // Carry nothing over to the end of a history, where it would become its next event.
+        // Drop the overwritten events of an older file if their place is the stream's next version.
+        // Written there, they would become part of this file's history.
         if key.version == length {
             self.carried.remove(&key);
         }
@@ -373,7 +374,8 @@ impl Copier {
         let Some(&wanted) = self.streams.get(&key.stream) else {
             return Ok(());
         };
-        // Do not ask after a hint of only this event, because that is usually a failed write.
+        // Ask for a gap only if the listing or a hint promises more events. If a hint has named
+        // only this one, its write has usually failed.
         let may_have_gap = key.version < wanted.listed || key.version + 1 < wanted.hinted;
         let gap = may_have_gap.then(|| leader.gap(&key.stream));
         let gap = gap.transpose().map_err(Failure::Store)?.flatten();
@@ -388,7 +390,8 @@ impl Copier {
             log!(warn, "{}", gaps::warning(&key.stream, &gap));
             BTreeSet::new()
         });
-        // Read the versions from the number of events on each time, because ExESDB appends there.
+        // Read each version once, but those from `count` on every time. ExESDB appends at version
+        // `count`, so it may have overwritten them.
         let count = gap.missing + gap.later.len() as u64;
         let versions = gap.later.into_iter();
         let unread = versions.filter(|version| known.insert(*version) || *version >= count);

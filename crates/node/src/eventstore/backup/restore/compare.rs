@@ -11,7 +11,8 @@ use crate::eventstore::backup::report::{Compared, ComparedFile, shown, time};
 pub(super) fn compare(work: &Work) -> Compared {
     let (stored, report) = (&work.stored.fingerprints, &work.plan.report);
     let (mut streams, mut overwritten) = (BTreeSet::new(), BTreeSet::new());
-    let mut files = Vec::new();
+    let (mut files, mut missing_snapshots) = (Vec::new(), BTreeSet::new());
+    let created = &work.plan.snapshots.created;
     for file in work.files.iter() {
         let (table, mut missing) = (&file.fingerprints, 0);
         let mut add_missing = |stream, count: usize| {
@@ -36,8 +37,10 @@ pub(super) fn compare(work: &Work) -> Compared {
             }
         }
         for key in table.snapshots.keys().filter(|_| !file.follows_store) {
-            let is_created = work.plan.snapshots.created.contains_key(key);
-            add_missing(&key.stream, is_created.into());
+            if created.contains_key(key) {
+                add_missing(&key.stream, 1);
+                missing_snapshots.insert(key);
+            }
         }
         files.push(ComparedFile {
             path: file.path.clone(),
@@ -45,12 +48,13 @@ pub(super) fn compare(work: &Work) -> Compared {
             newest: file.newest.and_then(time),
         });
     }
+    let deleted = (created.len() - missing_snapshots.len()) as u64;
     Compared {
         missing: files.iter().map(|file| file.missing).sum(),
         streams: streams.into_iter().map(shown).collect(),
         newest: files.iter().filter_map(|file| file.newest).max(),
         overwritten: overwritten.len() as u64,
-        omitted_snapshots: report.omitted_snapshots,
+        omitted_snapshots: report.omitted_snapshots + deleted,
         gaps: report.gaps.clone(),
         half_replaced: report.half_replaced.clone(),
         files,

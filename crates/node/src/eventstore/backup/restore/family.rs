@@ -51,7 +51,8 @@ impl<'a> Family<'a> {
         self.names.iter().map(move |name| self.events(source, name))
     }
 
-    /// Returns the names of the conflict streams, or those of the others.
+    /// Returns the names of the conflict streams if `of_conflicts` is set, and otherwise those of
+    /// the ordinary streams.
     pub(super) fn names(self, of_conflicts: bool) -> impl Iterator<Item = &'a Term> {
         let names = self.names.iter().copied();
         names.filter(move |name| is_conflict(name) == of_conflicts)
@@ -107,8 +108,11 @@ impl<'a> Family<'a> {
         self.is_set_aside(events).then_some(Exclusion::SetAside)
     }
 
-    /// Returns the event before which a replacement has stopped in `source`, the *seam*. A conflict
-    /// stream ends with it, and the stream has it, too, just where it leaves another history.
+    /// Returns the event before which a replacement has stopped in `source`, the *seam*.
+    ///
+    /// If `s0 s1 s2 s3` has begun to replace `l0 l1 l2`, the stream is `s0 l1 l2`, and its conflict
+    /// stream is `l0 l1`. The seam `l1` ends the conflict stream, and is also in the stream, at the
+    /// version where that stops following the other history.
     fn seam(self, source: Source, stream: &Term) -> Option<u64> {
         let events = self.events(source, stream);
         let conflicts = self.names(true).map(|name| self.events(source, name));

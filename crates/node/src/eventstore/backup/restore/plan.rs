@@ -220,8 +220,8 @@ impl<'a, 'b> Planner<'a, 'b> {
                 size = size.plus(saved.record(saved.offsets.events(stream)[version])?.1);
             }
             let copied = lacking(own, won, self.family_after());
-            // Choose no conflict stream that a file has still to fill. The copies would have to
-            // wait for its events, and could not be part of the replacement's commands.
+            // Choose no conflict stream that is longer in a file than in the store. The copies
+            // would have to follow its saved events, which are written after the replacement.
             let is_filled = |name: &Term| {
                 let length = |source| family.events(source, name).len();
                 family
@@ -311,8 +311,9 @@ impl<'a, 'b> Planner<'a, 'b> {
     }
 
     /// Returns the conflict stream for the events of `history` with the indexes `copied`. It is the
-    /// first that has only events of that history, in their order, or that ends just before those.
-    /// So each history gets its own stream, and an interrupted copy or replacement is continued.
+    /// first one that has only events of that history, in their order, or whose last event is the
+    /// predecessor of the first copied one. So each history gets its own stream, and an interrupted
+    /// copy or replacement is continued.
     fn conflict_for(
         &self,
         history: &[u64],

@@ -7,12 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::saved::SavedFile;
 use super::stored::Stored;
-use crate::eventstore::backup::conflicts::{family, is_conflict};
+use crate::eventstore::backup::conflicts::{Families, is_conflict};
 use crate::eventstore::backup::format::Key;
 use crate::term::Term;
-
-/// Commanded's adapter puts this before an aggregate's id, with which its stream's name ends.
-const COMMANDED: &[u8] = b"snapshots-";
 
 #[derive(Default)]
 pub(super) struct SnapshotPlan {
@@ -22,30 +19,6 @@ pub(super) struct SnapshotPlan {
     pub(super) created: BTreeMap<Key, (usize, u64)>,
     /// The number of places at which the store will have none of the saved snapshots.
     pub(super) omitted: u64,
-}
-
-/// A set of families. It keeps their names reversed, so that it can find them by their ends.
-struct Families(BTreeSet<Vec<u8>>);
-
-impl Families {
-    fn of<'a>(streams: impl IntoIterator<Item = &'a Term>) -> Families {
-        Families(streams.into_iter().map(family).map(reversed).collect())
-    }
-
-    /// Returns whether `snapshot` belongs to one of these families.
-    fn own(&self, snapshot: &Key) -> bool {
-        let name = family(&snapshot.stream);
-        let has_end = |end: Vec<u8>| {
-            let next = self.0.range::<Vec<u8>, _>(&end..).next();
-            next.is_some_and(|name| name.starts_with(&end))
-        };
-        let id = name.strip_prefix(COMMANDED);
-        self.0.contains(&reversed(name)) || id.map(reversed).is_some_and(has_end)
-    }
-}
-
-fn reversed(name: &[u8]) -> Vec<u8> {
-    name.iter().rev().copied().collect()
 }
 
 /// Plans the snapshots. The restore replaces events of the streams `replaced`. The streams
