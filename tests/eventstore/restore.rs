@@ -158,13 +158,18 @@ fn an_interrupted_one_is_finished_by_the_next(ground: &mut OpenStore) {
     let file = directory.path().join("saved");
     let ids =
         |prefix, count| Vec::from_iter((0..count).map(|at| format!("{prefix}{at}"))).join(" ");
-    let (saved, late) = (ids("saved-", 1200), ids("late-", 1100));
-    ground.append("long", Any, &saved).unwrap();
+    let (saved, late) = (ids("saved-", 1400), ids("late-", 1300));
+    let append = |ground: &OpenStore, ids: &str| {
+        for part in Vec::from_iter(ids.split(' ')).chunks(1000) {
+            ground.append("long", Any, &part.join(" ")).unwrap();
+        }
+    };
+    append(ground, &saved);
     fs::write(&file, export(ground)).unwrap();
     wipe(ground);
-    ground.append("long", Any, &late).unwrap();
+    append(ground, &late);
 
-    // Cancel the restore after its first command.
+    // Cancel the restore after its first command, while it reads the events for the second one.
     let (first, is_writing) = (Notify::new(), AtomicBool::new(false));
     let backup = ground.store.backup().replace(true);
     let backup = backup.on_stage(|stage| is_writing.store(stage == RestoreStage::Writing, Relaxed));
