@@ -83,7 +83,7 @@ groups:
           unless on (job, instance, code) ALERTS{alertname="BeamlinkStoreErased"}
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} finds {{ $labels.code }}: run beamlink doctor"
+          summary: "{{ $labels.instance }} finds {{ $labels.code }}: see its page"
       - alert: BeamlinkClusterUnknown
         # The second half finds a scrape that fails although /metrics of the same node answers.
         expr: >-

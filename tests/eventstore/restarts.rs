@@ -50,7 +50,7 @@ fn the_printed_steps_restore_a_store_that_the_restarts_have_erased() {
         follow(&ground, commands(&text, 4)[0]);
         // An export of the erased store must not replace the files that the restore needs.
         follow(&ground, &commands(&text, 3).join(" && "));
-        let compare = commands(&text, 6)[1];
+        let compare = commands(&text, 6)[0];
         assert!(!ground.run(GUEST, compare).0, "{compare}");
         follow(&ground, commands(&text, 7)[0]);
         follow(&ground, compare);

@@ -105,9 +105,10 @@ function cards(groups, isWell, dismissed) {
   });
   const past = keepOpened("card");
   sweep("card");
-  // Open the procedure of a card that has moved up, unless the reader still follows an older one.
+  // Open the procedure once when its card becomes the first that has one, because the card above
+  // may have vanished. Leave it folded while the reader still follows the steps of a past card.
   const leader = all[groups.indexOf(leading)];
-  if (leader && !leader.hasLed && !past.length) leader.querySelector(".procedure").open = true;
-  if (leader) leader.hasLed = true;
+  if (leader && !leader.wasFirst && !past.length) leader.querySelector(".procedure").open = true;
+  if (leader) leader.wasFirst = true;
   arrange($("cards"), [...all, ...past]);
 }

@@ -223,7 +223,7 @@ pub(super) fn explains_separation(finding: &Finding, survey: &Survey) -> bool {
         }
 }
 
-/// Returns whether `finding` is what one sees of `node` if that is down.
+/// Returns whether `finding` says that `node` or its host cannot be reached, as after a stop.
 pub(super) fn fits_stopped_node(finding: &Finding, node: &NodeName) -> bool {
     UNREACHED.contains(&finding.code)
         && match &finding.subject {

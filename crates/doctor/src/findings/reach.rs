@@ -17,7 +17,7 @@ use crate::dist::HandshakeError;
 use crate::epmd::{AskError, LookupError};
 use crate::finding::{Finding, Subject};
 use crate::node::ViaError;
-use crate::remedy::{connects, restarts};
+use crate::remedy::{connects, joins, restarts};
 use crate::survey::{Examined, Obstacle, ProbeOutcome, Refused, Stage, Survey};
 use crate::tls::TlsError;
 
@@ -107,10 +107,11 @@ fn of_visit(node: &Examined, survey: &Survey) -> Option<Finding> {
             let mut finding = of_lookup(name, error, home, uses_epmd);
             if let Some(names @ [_, ..]) = survey.registered_instead.get(name).map(Vec::as_slice) {
                 finding.seen += &format!(", but {}", names.join(", "));
-                finding = finding.advise(restarts(format!(
-                    "start the node if it is down. If it runs under another name, start it as \
-                     {name} (RELEASE_NODE), or correct the name where it is configured"
-                )));
+                let rename = restarts(format!(
+                    ". If it runs under another name, start it as {name} (RELEASE_NODE), or \
+                     correct the name where it is configured"
+                ));
+                finding = finding.advise(joins("start the node if it is down") + rename);
                 // If long names are involved, warn that renaming the node may change its name from
                 // short to long, or back. Its present form is unknown, but a release has a short
                 // name by default.

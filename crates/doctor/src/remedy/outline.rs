@@ -42,7 +42,7 @@ impl Remedy {
         let is_removal = |step: &Step| step.role == Some(Role::Removal);
         let (removal, own) = self.steps.0.iter().cloned().partition(is_removal);
         let (removal, mut own) = (Steps(removal), Steps(own));
-        // A step that still has one of these roles has not got its node.
+        // Offer no command that still has its placeholders. Filling them in removes these roles.
         let is_unfilled = |step: &&mut Step| matches!(step.role, Some(Role::Wait | Role::Inspect));
         let unfilled = own.0.iter_mut().filter(is_unfilled);
         unfilled.for_each(Step::mark_placeholders);

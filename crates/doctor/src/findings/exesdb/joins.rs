@@ -38,6 +38,7 @@ pub(super) fn add_advice(
     for finding in found.iter_mut() {
         let is_of_member = silent.iter().any(|node| fits_stopped_node(finding, node));
         if is_of_member && !finding.plan().steps.lets_join() {
+            // The step has no text. Its effect makes the remedy count as one that starts a node.
             finding.append(joins(""));
         }
     }

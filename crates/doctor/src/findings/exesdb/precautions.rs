@@ -6,7 +6,7 @@
 //! the examined stores decides only which steps follow.
 //!
 //! A *precaution* is the advice to save the events before following a remedy. A *lone* replica is
-//! that of a node which is the only member of its store, unless a guest has seen it with others.
+//! that of a node which is the only member of its store.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -125,14 +125,17 @@ pub(crate) fn add_precautions(
         let mut steps = found.iter().flat_map(|finding| &finding.plan().commands);
         !steps.any(|(_, command)| Some(command) == export.as_ref())
     });
-    // Give the last of several members the ordinary steps. They also save its replica, and they
-    // wait for the right number of members, and compare the store with the backup.
-    lone.retain(|(node, store)| {
-        !members::known(all, services).any(|(_, known)| {
-            let had_others = known.members.len() > 1 && known.members.contains(node);
-            had_others && *store == Some(known.store.as_str())
-        })
-    });
+    // Give the last of several members the ordinary steps, which wait for the right number of
+    // members. A remedy that only connects nodes gets no such steps, so it needs the lone ones.
+    let only_connects = |finding: &Finding| finding.plan().effect() == Effect::Connects;
+    if !found.iter().any(only_connects) {
+        lone.retain(|(node, store)| {
+            !members::known(all, services).any(|(_, known)| {
+                let had_others = known.members.len() > 1 && known.members.contains(node);
+                had_others && *store == Some(known.store.as_str())
+            })
+        });
+    }
     restarts::add_advice(found, all, &lone, services);
     let runs_exesdb = |node: &Examined| shows_exesdb(node) || node.has_exesdb(services);
     let has_backup = members::known(all, services).any(|(_, store)| store.directory.is_some());

@@ -83,8 +83,8 @@ fn advice(
     }
     let mut advice = Restart::default();
     let rest = obstacle(found, &exesdb_stores(all, services), services).unwrap_or_else(|| {
-        // Print no steps if no replica is known to run. Those for a store that is down would
-        // restart the node without an export.
+        // Print the steps only if a replica is known to run. Otherwise they would have no export,
+        // although the node that must restart may have events.
         let mut stores = members::of_stores(all, services).into_keys();
         if stores.any(|store| !is_foreign(store, services)) {
             advice.procedure = procedure(&[], all, lone, services);

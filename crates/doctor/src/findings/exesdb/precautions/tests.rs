@@ -335,6 +335,17 @@ fn the_last_of_several_members_gets_the_ordinary_steps_and_a_lone_node_a_compari
         assert_eq!(remedy.contains("export saved-s-a@h"), is_lone, "{remedy}");
         assert_eq!(remedy.contains("/backup saved/s/*"), !is_lone, "{remedy}");
         assert!(remedy.contains("events compare /backup "), "{remedy}");
+        let mut found = [Finding::new(
+            Code::HostUnresolved,
+            Subject::Host("x".into()),
+            "",
+        )];
+        finish(&mut found, &survey);
+        assert!(
+            found[0].remedy.contains("export saved-s-a@h"),
+            "{}",
+            found[0]
+        );
     }
 }
 

@@ -16,7 +16,7 @@ use crate::NodeName;
 use crate::cluster::exesdb::store::listed;
 use crate::cluster::exesdb::{FIX, fix_command};
 use crate::remedy::{Steps, passive};
-use crate::survey::{Examined, Services};
+use crate::survey::{Examined, Facts, Services};
 
 /// What the doctor knows of one store.
 struct Store<'a> {
@@ -61,7 +61,8 @@ pub(in crate::findings::exesdb) fn procedure(
         store.node = store.node.or(joining.first());
     }
     let nodes = BTreeSet::from_iter(stores.iter().filter_map(|store| store.node));
-    // A node that is not a member makes the number of replicas uncertain.
+    // Let the user fill in the number of replicas if a node joins that is not a member. With several
+    // stores, nothing says which one it joins, so wait for the present members instead.
     let is_member = |node| members.values().any(|store| store.all.contains(node));
     let is_counted = members.values().any(|store| !store.all.is_empty())
         && (joining.iter().all(is_member) || stores.len() > 1);
@@ -75,6 +76,14 @@ pub(in crate::findings::exesdb) fn procedure(
         .values()
         .flat_map(|store| &store.all - &store.running);
     let absent = Vec::from_iter(BTreeSet::from_iter(absent.cloned()));
+    let runs_exesdb = |node: &&Examined| node.facts.iter().any(Facts::runs_exesdb);
+    let gateway = all.iter().find(runs_exesdb).map(|node| &node.node);
+    let fix_again = match nodes.first().copied().or(gateway) {
+        Some(node) => {
+            passive("If no guest runs, fix the nodes again with ").command(fix_command(node))
+        }
+        None => passive("If no guest runs, fix the nodes as docs/guides/operate-exesdb.md says"),
+    };
     let mut steps = match some_member_runs {
         true => vec![
             fix(all, services),
@@ -84,8 +93,8 @@ pub(in crate::findings::exesdb) fn procedure(
             passive(
                 "Only then restart the running nodes that need it, one at a time and with that \
                  variable. Wait in the same way after each. For a new cookie or gossip secret, \
-                 see section 6 of docs/EXESDB.md",
-            ),
+                 see section 6 of docs/EXESDB.md. ",
+            ) + fix_again,
         ],
         false => vec![
             stop_writes(&stores).text(
@@ -93,20 +102,15 @@ pub(in crate::findings::exesdb) fn procedure(
                  member runs\" in docs/guides/operate-exesdb.md instead",
             ),
             start(&absent, wait),
+            fix_again,
         ],
     };
-    let again = nodes.first().map(|node| {
-        passive("If no guest runs, fix the nodes again with ").command(fix_command(node))
-    });
-    let end = match some_member_runs {
-        true => format!(". Then move the directory `{SAVED_DIRECTORY}` away"),
-        false => String::new(),
-    };
     steps.extend([
-        Steps::sentences(again.into_iter().chain([compare(&stores)])),
+        compare(&stores),
         restore(&stores),
         passive(format!(
-            "Start the writes only after each comparison has succeeded{end}"
+            "Start the writes only after each comparison has succeeded. Then start the \
+             subscribers, and move any directory `{SAVED_DIRECTORY}` away"
         )),
     ]);
     steps
@@ -174,14 +178,17 @@ fn stop_writes(stores: &[Store<'_>]) -> Steps {
         ),
     };
     passive(format!(
-        "Stop all writes, also beamlink's, and wait {wait}. Do not stop a node that holds a store \
-         for that, even if it also writes{place}"
+        "Stop all writes, also beamlink's, and wait {wait}. Stop no node that holds a store, \
+         even if it also writes{place}"
     ))
 }
 
 /// Returns the step that exports each running replica. The nodes `unknown` may have more.
 fn export(stores: &[Store<'_>], unknown: &[NodeName]) -> Steps {
-    let mut step = passive("Export each member that runs. You can repeat this step at any time");
+    let mut step = passive(format!(
+        "Move away a directory `{SAVED_DIRECTORY}` that is left from an earlier occasion. Then \
+         export each running replica, which you can repeat at any time"
+    ));
     for store in stores {
         let Some(id) = store.id.filter(|_| !store.running.is_empty()) else {
             continue;
@@ -213,7 +220,7 @@ fn start(absent: &[NodeName], wait: Steps) -> Steps {
          before you start it. For a node that runs, the finding's repair replaces the start. Wait \
          until "
     )) + wait.text(
-        ". Change that number if you add or remove a member. If the wait fails, as for `swarm`, \
+        ". `--replicas` must count a new member, too. If the wait fails, as for `swarm`, \
          keep the writes off, run the repairs that the doctor prints until it finds no fault, and \
          wait again. Do not begin these steps anew",
     )
@@ -225,6 +232,12 @@ fn compare(stores: &[Store<'_>]) -> Steps {
     let unsaved = || stores.iter().filter(|store| store.backup.is_none());
     if unsaved().any(|store| store.running.is_empty()) {
         step = step.text(", where DIR is the directory of the backup, or your newest export");
+    }
+    if stores.iter().any(|store| store.running.is_empty()) {
+        step = step.text(format!(
+            ". If you have exported a store just before its last member went down, add \
+             `{SAVED_DIRECTORY}/STORE/*` here and in the next step"
+        ));
     }
     if unsaved().any(|store| !store.running.is_empty()) {
         step = step.text(

@@ -167,7 +167,7 @@ fn the_steps_are_the_same_for_any_number_of_members() {
         );
         assert!(restart.starts_with("5: Only then restart"), "{restart}");
         let paths = "saved/s/* --store s --node a@h";
-        assert_eq!(commands(compare)[1], format!("events compare {paths}"));
+        assert_eq!(commands(compare)[0], format!("events compare {paths}"));
         let alone = if size == 1 { " --alone" } else { "" };
         assert_eq!(
             commands(restore)[0],
@@ -238,7 +238,7 @@ fn each_store_is_exported_and_restored() {
             "events compare saved/s/* --store s --node a@h",
             "events compare 'saved/t%2F u'/* --store 't/ u' --node c@h",
         ];
-        assert_eq!(commands(&steps[5])[1..], expected);
+        assert_eq!(commands(&steps[5]), expected);
         let restore = "events restore 'saved/t%2F u'/* --store 't/ u' --node c@h --alone";
         assert_eq!(commands(&steps[6])[1], restore);
     }
