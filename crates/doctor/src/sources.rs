@@ -143,7 +143,8 @@ impl Sources {
         self
     }
 
-    /// Does not ask the guests whether a store has lost events.
+    /// Does not ask the guests whether a store has lost events, and does not check the streams for
+    /// gaps.
     #[doc(hidden)]
     pub fn ignoring_losses(mut self) -> Sources {
         self.ignores_losses = true;

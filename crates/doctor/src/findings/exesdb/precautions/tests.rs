@@ -402,7 +402,8 @@ fn a_lone_node_is_fixed_before_the_writes_stop_unless_it_is_known_to_have_the_fi
 fn only_advice_to_wait_or_to_look_needs_no_precaution() {
     let is_bare = |code: &&Code| take_precaution(&mut report(State::Lone, &[**code])).is_none();
     let bare = Vec::from_iter(Code::ALL.iter().filter(is_bare).map(|code| code.name()));
-    let expected = "node-unexamined connection-lost store-erased worker-hangs no-leader \
+    let expected = "node-unexamined connection-lost store-erased stream-gap \
+        worker-hangs no-leader \
         exesdb-version-unsupported store-unexamined store-starting other-cluster";
     assert_eq!(bare.join(" "), expected);
     let finding = Finding::new(Code::StrategyListsNobody, Subject::Host("h".into()), "seen");

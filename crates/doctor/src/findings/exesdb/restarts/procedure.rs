@@ -61,8 +61,8 @@ pub(in crate::findings::exesdb) fn procedure(
         store.node = store.node.or(joining.first());
     }
     let nodes = BTreeSet::from_iter(stores.iter().filter_map(|store| store.node));
-    // Let the user fill in the number of replicas if a node joins that is not a member. With several
-    // stores, nothing says which one it joins, so wait for the present members instead.
+    // Let the user fill in the number of replicas if a node joins that is not a member. With
+    // several stores, nothing says which one it joins, so wait for the present members instead.
     let is_member = |node| members.values().any(|store| store.all.contains(node));
     let is_counted = members.values().any(|store| !store.all.is_empty())
         && (joining.iter().all(is_member) || stores.len() > 1);
@@ -220,7 +220,7 @@ fn start(absent: &[NodeName], wait: Steps) -> Steps {
          before you start it. For a node that runs, the finding's repair replaces the start. Wait \
          until "
     )) + wait.text(
-        ". `--replicas` must count a new member, too. If the wait fails, as for `swarm`, \
+        ". That wait must include any new member. If the wait fails, as for `swarm`, \
          keep the writes off, run the repairs that the doctor prints until it finds no fault, and \
          wait again. Do not begin these steps anew",
     )
