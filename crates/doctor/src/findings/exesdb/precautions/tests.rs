@@ -335,6 +335,17 @@ fn the_last_of_several_members_gets_the_ordinary_steps_and_a_lone_node_a_compari
         assert_eq!(remedy.contains("export saved-s-a@h"), is_lone, "{remedy}");
         assert_eq!(remedy.contains("/backup saved/s/*"), !is_lone, "{remedy}");
         assert!(remedy.contains("events compare /backup "), "{remedy}");
+        let mut found = [Finding::new(
+            Code::HostUnresolved,
+            Subject::Host("x".into()),
+            "",
+        )];
+        finish(&mut found, &survey);
+        assert!(
+            found[0].remedy.contains("export saved-s-a@h"),
+            "{}",
+            found[0]
+        );
     }
 }
 
@@ -391,7 +402,8 @@ fn a_lone_node_is_fixed_before_the_writes_stop_unless_it_is_known_to_have_the_fi
 fn only_advice_to_wait_or_to_look_needs_no_precaution() {
     let is_bare = |code: &&Code| take_precaution(&mut report(State::Lone, &[**code])).is_none();
     let bare = Vec::from_iter(Code::ALL.iter().filter(is_bare).map(|code| code.name()));
-    let expected = "node-unexamined connection-lost store-erased worker-hangs no-leader \
+    let expected = "node-unexamined connection-lost store-erased stream-gap \
+        worker-hangs no-leader \
         exesdb-version-unsupported store-unexamined store-starting other-cluster";
     assert_eq!(bare.join(" "), expected);
     let finding = Finding::new(Code::StrategyListsNobody, Subject::Host("h".into()), "seen");
