@@ -13,6 +13,18 @@ use super::remedy::{CommandLine, Outline, Purpose, Remedy, Role, Steps, passive,
 use super::severity::Severity;
 use crate::NodeName;
 
+/// What is seen of a node that is down, or that the network separates from us.
+pub(crate) const UNREACHED: &[Code] = &[
+    Code::HostUnresolved,
+    Code::HostSilent,
+    Code::EpmdDown,
+    Code::EpmdSilent,
+    Code::NodeUnknown,
+    Code::StalePort,
+    Code::PortFiltered,
+    Code::PortClosed,
+];
+
 /// What a finding is about.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "snake_case")]

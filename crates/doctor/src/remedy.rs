@@ -314,7 +314,7 @@ pub(crate) struct Restart {
     pub(crate) procedure: Vec<Steps>,
     /// Whether the user must read the warning before the finding's advice to let a node join.
     pub(crate) precedes_start: bool,
-    /// Whether the page omits that advice, because the procedure has the same start and wait.
+    /// Whether the page omits the finding's own start, because the procedure has the same one.
     pub(crate) replaces_start: bool,
 }
 

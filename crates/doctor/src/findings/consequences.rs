@@ -6,22 +6,10 @@ use super::exesdb::foreign::is_of_foreign_store;
 use super::majority::subject;
 use crate::NodeName;
 use crate::code::Code;
-use crate::finding::{Finding, Subject, nodes, ranked};
+use crate::finding::{Finding, Subject, UNREACHED, nodes, ranked};
 use crate::remedy::joins;
 use crate::severity::Severity;
 use crate::survey::{Examined, Facts, Matrix, Survey};
-
-/// What is seen of a node that is down, or that the network separates from us.
-const UNREACHED: &[Code] = &[
-    Code::HostUnresolved,
-    Code::HostSilent,
-    Code::EpmdDown,
-    Code::EpmdSilent,
-    Code::NodeUnknown,
-    Code::StalePort,
-    Code::PortFiltered,
-    Code::PortClosed,
-];
 
 /// What is seen of a node that runs, and that we cannot ask.
 const RUNS: &[Code] = &[
@@ -220,15 +208,6 @@ pub(super) fn explains_separation(finding: &Finding, survey: &Survey) -> bool {
                 about.any(|node| node.facts.is_some() || survey.expected.contains(&node.node))
             }
             code => code < Code::StrategyNeverRetries,
-        }
-}
-
-/// Returns whether `finding` says that `node` or its host cannot be reached, as after a stop.
-pub(super) fn fits_stopped_node(finding: &Finding, node: &NodeName) -> bool {
-    UNREACHED.contains(&finding.code)
-        && match &finding.subject {
-            Subject::Host(host) => host == node.host(),
-            subject => subject.nodes().contains(node),
         }
 }
 

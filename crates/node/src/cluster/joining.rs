@@ -92,7 +92,8 @@ impl Rings {
 struct Check {
     at: Instant,
     rings: Rings,
-    /// Whether this or an earlier check has allowed a dial, which may still be under way.
+    /// Whether this or an earlier check has allowed a dial. Only then is the node left if a ring
+    /// appears, because any other connection is not this module's.
     was_allowed: bool,
 }
 

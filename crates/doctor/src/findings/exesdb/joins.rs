@@ -11,8 +11,7 @@ use super::members;
 use super::restarts::{self, Lone};
 use super::version;
 use crate::NodeName;
-use crate::finding::Finding;
-use crate::findings::consequences::fits_stopped_node;
+use crate::finding::{Finding, Subject, UNREACHED};
 use crate::remedy::{Role, Steps, joins, passive};
 use crate::survey::{Examined, Services};
 
@@ -93,9 +92,18 @@ pub(super) fn add_advice(
     }
 }
 
+/// Returns whether `finding` says that `node` or its host cannot be reached, as after a stop.
+fn fits_stopped_node(finding: &Finding, node: &NodeName) -> bool {
+    UNREACHED.contains(&finding.code)
+        && match &finding.subject {
+            Subject::Host(host) => host == node.host(),
+            subject => subject.nodes().contains(node),
+        }
+}
+
 /// Returns whether the node `name` may hold an ExESDB store. One that has not answered may, unless
 /// it has the name of ExESDB's gateway.
-fn may_hold_store(
+pub(super) fn may_hold_store(
     name: &NodeName,
     all: &[Examined],
     services: &BTreeMap<NodeName, Services>,
@@ -112,7 +120,6 @@ mod tests {
     use super::*;
     use crate::cluster::exesdb::fix_command;
     use crate::code::Code;
-    use crate::finding::Subject;
     use crate::findings::stores::tests::cluster;
     use crate::findings::{Context, add_precautions};
 

@@ -126,9 +126,15 @@ pub(crate) fn add_precautions(
         !steps.any(|(_, command)| Some(command) == export.as_ref())
     });
     // Give the last of several members the ordinary steps, which wait for the right number of
-    // members. A remedy that only connects nodes gets no such steps, so it needs the lone ones.
+    // members. Keep the steps for a lone node if the remedies only connect nodes, because the
+    // report then has no other export.
     let only_connects = |finding: &Finding| finding.plan().effect() == Effect::Connects;
-    if !found.iter().any(only_connects) {
+    let gets_ordinary_steps = |finding: &Finding| {
+        let may_hold = |node| joins::may_hold_store(node, all, services);
+        let lets_join = finding.plan().steps.lets_join();
+        finding.plan().needs_restart() || lets_join && finding.subject.nodes().iter().any(may_hold)
+    };
+    if !found.iter().any(only_connects) || found.iter().any(gets_ordinary_steps) {
         lone.retain(|(node, store)| {
             !members::known(all, services).any(|(_, known)| {
                 let had_others = known.members.len() > 1 && known.members.contains(node);
@@ -232,7 +238,7 @@ fn saving(
     let stop_writes = cluster_monitor::stop_writes(all, services);
     steps.extend(stop_writes.into_iter().map(Steps::capitalized));
     steps.push(passive(
-        "Keep the writes off until the import has succeeded",
+        "Keep the writes off until all these steps have succeeded",
     ));
     steps.extend(run(commands::export_lone));
     if warning.is_none() && all.iter().any(Examined::is_silent) {

@@ -14,7 +14,7 @@ use super::table::Table;
 use crate::term::{Atom, Term};
 
 const SUFFIX: &[u8] = b".conflict-";
-/// Commanded's adapter puts this before an aggregate's id, with which its stream's name ends.
+/// Commanded's adapter names snapshots `snapshots-ID`. The name of their stream ends with `ID`.
 const COMMANDED: &[u8] = b"snapshots-";
 /// The fields of an event that say where it is stored.
 const PLACE: [&str; 2] = ["event_stream_id", "event_number"];

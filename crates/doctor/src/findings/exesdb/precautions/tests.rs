@@ -346,6 +346,13 @@ fn the_last_of_several_members_gets_the_ordinary_steps_and_a_lone_node_a_compari
             "{}",
             found[0]
         );
+        let mut found = [
+            Finding::new(Code::NodeUnknown, Subject::Node(name("b@h")), ""),
+            Finding::new(Code::HostUnresolved, Subject::Host("x".into()), ""),
+        ];
+        finish(&mut found, &survey);
+        let remedy = &found[0].remedy;
+        assert_eq!(remedy.contains("/backup saved/s/*"), !is_lone, "{remedy}");
     }
 }
 

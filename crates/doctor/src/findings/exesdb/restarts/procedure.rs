@@ -186,7 +186,8 @@ fn stop_writes(stores: &[Store<'_>]) -> Steps {
 /// Returns the step that exports each running replica. The nodes `unknown` may have more.
 fn export(stores: &[Store<'_>], unknown: &[NodeName]) -> Steps {
     let mut step = passive(format!(
-        "Move away a directory `{SAVED_DIRECTORY}` that is left from an earlier occasion. Then \
+        "Move an earlier directory `{SAVED_DIRECTORY}` away only if its comparison has succeeded, \
+         or if you have emptied the store on purpose. Otherwise it may be the only copy. Then \
          export each running replica, which you can repeat at any time"
     ));
     for store in stores {
