@@ -146,7 +146,7 @@ fn a_store_whose_members_have_all_died_is_not_healthy() {
         expect(browser, "faults", "No majority");
         last.kill9();
         browser.wait("!$('rows').textContent.includes('ex_esdb@node0')");
-        expect(browser, "unknown", "ex_esdb@node0, ex_esdb@node1");
+        expect(browser, "unknown", "No member of reg_gh answers");
         assert!(copied(browser, "beamlink doctor").ends_with(" ex_esdb@node0"));
         let history = browser.value("$('events').textContent").to_string();
         assert!(!history.contains("no-quorum solved"), "{history}");
