@@ -27,6 +27,7 @@ use tokio::time::Instant;
 use self::avoiding::Watch;
 use self::collisions::Collisions;
 use self::discovering::Discovering;
+use self::joining::Rejections;
 use self::unresolved::Unresolved;
 use super::joining::Joining;
 use super::libraries::{self, LibrariesOfPeers, PeerLibraries, Warning};
@@ -136,6 +137,7 @@ pub(crate) struct Driver {
     /// `None` once the node has joined.
     joined: Option<watch::Receiver<bool>>,
     joining: Arc<Joining>,
+    rejections: Rejections,
     dist_port: u16,
     gossip: Option<Gossip>,
     wording: Wording,
@@ -188,6 +190,7 @@ impl Driver {
             displaced: false,
             joined: Some(settings.joined),
             joining: settings.joining,
+            rejections: Rejections::default(),
             dist_port: settings.dist_port,
             gossip: settings.gossip,
             wording: settings.wording,

@@ -116,7 +116,7 @@ pub(crate) struct Joining {
     /// Whether the node has discovery or peers, and so connects by itself.
     finds_peers: bool,
     /// Whether the node was started as a hidden one. The driver then asks no peer for its list.
-    is_hidden: bool,
+    started_hidden: bool,
     /// How long a member must have run before it is dialled.
     boot: Duration,
     /// Whether the stage is `Joined`. Each broadcast reads that, so it must need no lock.
@@ -137,12 +137,12 @@ impl Joining {
         config: &MembershipConfig,
         peers: Vec<NodeName>,
         finds_peers: bool,
-        is_hidden: bool,
+        started_hidden: bool,
     ) -> Arc<Joining> {
         Arc::new(Joining {
             peers,
             finds_peers,
-            is_hidden,
+            started_hidden,
             boot: boot_time(config),
             has_joined: AtomicBool::new(false),
             state: watch::Sender::new(State {
@@ -268,7 +268,7 @@ impl Joining {
     /// Spawns the task that dials the listed nodes, unless another caller has just done so.
     fn start_dialling(self: &Arc<Self>, runtime: &Runtime) {
         // A hidden node without peers or discovery connects only where the program tells it to.
-        if self.is_hidden && !self.finds_peers {
+        if self.started_hidden && !self.finds_peers {
             return self.enter(Stage::Joined);
         }
         let mut is_first = false;
@@ -423,7 +423,7 @@ impl Joining {
 
     /// Returns whether the driver must call [`Joining::nodes_to_follow`] regularly.
     pub(super) fn follows_list(&self) -> bool {
-        self.is_hidden && self.finds_peers && self.has_joined()
+        self.started_hidden && self.finds_peers && self.has_joined()
     }
 
     /// Returns an informant, and the nodes of its list that this hidden node should connect to. It
