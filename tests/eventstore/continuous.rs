@@ -231,12 +231,8 @@ fn a_program_gets_the_same_backup(ground: &mut OpenStore) {
     assert_eq!(names(path), "000001.events");
     let files = ground.run(ground.store.backup().open_files(path)).unwrap();
     let [(_, file)]: [_; 1] = files.try_into().unwrap();
-    assert_eq!(
-        ground
-            .run(ground.store.backup().count_missing(file))
-            .unwrap(),
-        0
-    );
+    let compared = ground.run(ground.store.backup().compare(file)).unwrap();
+    assert_eq!(compared.missing, 0);
     // Dropping the futures stops the thread, which then releases the directory.
     drop((tasks, directory));
     eventually(|| ground.run(BackupDirectory::open(path)).ok());

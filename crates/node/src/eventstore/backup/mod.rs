@@ -425,14 +425,6 @@ impl<'a> Backup<'a> {
         let files = self.read_files(paths).await?;
         restore::compare(self.store, files, &self.progress).await
     }
-
-    /// Returns only the number of records that [`Backup::compare`] misses.
-    ///
-    /// # Errors
-    /// Fails as [`Backup::compare`] does.
-    pub async fn count_missing(self, file: File) -> Result<u64, BackupError> {
-        Ok(self.compare(file).await?.missing)
-    }
 }
 
 impl fmt::Debug for Backup<'_> {
