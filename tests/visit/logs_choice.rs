@@ -5,7 +5,7 @@ use crate::visit::logs::{logs, object};
 
 const PAID: &str = r#":logger.info("card <4242>", %{a: 1, b: 2})"#;
 
-/// These settings let a handler print only the metadata `a` or `b`, which shows that it is followed.
+/// With these settings a handler prints only the metadata `a` or `b`, so the output identifies it.
 const PRINTS_A: &str = "formatter: {:logger_formatter, %{template: [:a, :msg]}}";
 const PRINTS_B: &str = "formatter: {:logger_formatter, %{template: [:b, :msg]}}";
 const MASKS: &str = "filters: [mask: {&Fixture.Handler.mask/2, []}]";

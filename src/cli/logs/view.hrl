@@ -4,8 +4,8 @@
 % has our filter, and Hub is the table of the hub.
 %
 % A layout is {keys, all | Keys} for our own layout with that metadata, or {format, Fun} if the text
-% of Fun(Event, IsHuge) is the message. It is `unknown' if we cannot follow any of the node's
-% handlers. An entry then has the sixth element `unmasked'.
+% of Fun(Event, IsHuge) is the message. If we cannot follow any of the node's handlers, the layout
+% is the atom `unknown', and each entry gets `unmasked' as its sixth element.
 
 Text = fun(Event, IsHuge) ->
     Bindings = #{'Event' => Event, 'IsHuge' => IsHuge},

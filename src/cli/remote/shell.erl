@@ -85,8 +85,9 @@ HasElixir andalso not erlang:function_exported(iex, start, 2)
 % The shells catch all errors, and only print them. Erlang's begins them with `*'. IEx does so with
 % `** (', but puts the colour `eval_error' before that, which may contain any text.
 Error = case Language of elixir -> "\\*\\* \\("; erlang -> "\\A(\e\\[[0-9;]*m)*\\*" end,
-% The user's code may print the same, so the sender decides. It must be the shell, or IEx's
-% evaluator. The three excluded functions of the evaluator run the user's code, or print its value.
+% Count such a text as an error only if the shell or IEx's evaluator has printed it, because the
+% user's code can print the same text. Leave out three functions of the evaluator, which run that
+% code or print its value.
 IsOfShell = fun
     (From) when From =:= Shell -> true;
     (From) ->
