@@ -103,7 +103,7 @@ fn fits_stopped_node(finding: &Finding, node: &NodeName) -> bool {
 
 /// Returns whether the node `name` may hold an ExESDB store. One that has not answered may, unless
 /// it has the name of ExESDB's gateway.
-pub(super) fn may_hold_store(
+fn may_hold_store(
     name: &NodeName,
     all: &[Examined],
     services: &BTreeMap<NodeName, Services>,

@@ -126,15 +126,10 @@ pub(crate) fn add_precautions(
         !steps.any(|(_, command)| Some(command) == export.as_ref())
     });
     // Give the last of several members the ordinary steps, which wait for the right number of
-    // members. Keep the steps for a lone node if the remedies only connect nodes, because the
-    // report then has no other export.
+    // members. Keep the steps for a lone node beside a remedy that only connects nodes. That remedy
+    // does not lead to the ordinary steps, and can make the member delete its replica.
     let only_connects = |finding: &Finding| finding.plan().effect() == Effect::Connects;
-    let gets_ordinary_steps = |finding: &Finding| {
-        let may_hold = |node| joins::may_hold_store(node, all, services);
-        let lets_join = finding.plan().steps.lets_join();
-        finding.plan().needs_restart() || lets_join && finding.subject.nodes().iter().any(may_hold)
-    };
-    if !found.iter().any(only_connects) || found.iter().any(gets_ordinary_steps) {
+    if !found.iter().any(only_connects) {
         lone.retain(|(node, store)| {
             !members::known(all, services).any(|(_, known)| {
                 let had_others = known.members.len() > 1 && known.members.contains(node);

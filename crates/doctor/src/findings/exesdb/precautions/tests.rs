@@ -346,13 +346,16 @@ fn the_last_of_several_members_gets_the_ordinary_steps_and_a_lone_node_a_compari
             "{}",
             found[0]
         );
-        let mut found = [
-            Finding::new(Code::NodeUnknown, Subject::Node(name("b@h")), ""),
-            Finding::new(Code::HostUnresolved, Subject::Host("x".into()), ""),
-        ];
-        finish(&mut found, &survey);
-        let remedy = &found[0].remedy;
-        assert_eq!(remedy.contains("/backup saved/s/*"), !is_lone, "{remedy}");
+        // The repair of the host can erase the store, also if another remedy has ordinary steps.
+        for other in [Code::NodeUnknown, Code::ClusterMonitorCrashes] {
+            let mut found = [
+                Finding::new(Code::HostUnresolved, Subject::Host("x".into()), ""),
+                Finding::new(other, Subject::Node(name("a@h")), ""),
+            ];
+            finish(&mut found, &survey);
+            let remedy = &found[0].remedy;
+            assert!(remedy.contains("export saved-s-a@h"), "{remedy}");
+        }
     }
 }
 
