@@ -175,8 +175,13 @@ impl Past {
             .with_own_stores(self.known_stores())
     }
 
-    /// Returns the known stores of which no member has answered.
+    /// Returns the known stores of which no member has answered. If no node has answered, that
+    /// includes those of the backup, because this node may have started during the outage.
     pub(super) fn silent_stores(&self, survey: &Survey) -> Vec<String> {
+        if !survey.has_answering_member() {
+            let known = self.known_stores().into_iter();
+            return known.map(|known| known.store).collect();
+        }
         let answering = || survey.nodes.iter().filter(|node| node.facts.is_some());
         let known = self.lock();
         let stores = known.stores.each();

@@ -143,6 +143,15 @@ impl Evidence<'_> {
             let command = format!("beamlink doctor{}{}", self.flags, node.unwrap_or_default());
             ("if that lasts, run".to_owned(), Some(command))
         };
+        // Name the steps for a start, because no card has them if no member is known.
+        let is_outage = !self.silent_stores.is_empty() && self.waiting.is_none();
+        let text = match is_outage && worst.is_none() {
+            true => format!(
+                "if the members are down, take the steps under \"No member runs\" in \
+                 docs/guides/operate-exesdb.md; otherwise, {text}"
+            ),
+            false => text,
+        };
         Next { text, command }
     }
 

@@ -131,7 +131,7 @@ fn commands(browser: &Browser<'_>, card: &str, part: &str) -> Vec<String> {
     serde_json::from_value(copied).unwrap()
 }
 
-/// Pastes the commands of the card of an erased store, and returns the last one.
+/// Pastes the commands of the card of an erased store, and returns that of the restore.
 #[track_caller]
 fn restore(operator: &Operator, browser: &Browser<'_>) -> String {
     let mut all = commands(browser, &card(browser, "store-erased"), ".body");
@@ -141,6 +141,7 @@ fn restore(operator: &Operator, browser: &Browser<'_>) -> String {
     }
     assert!(operator.events("read orders").contains("placed"));
     browser.wait(NO_FAULT);
+    assert!(all.pop().unwrap().contains("events compare"));
     all.pop().unwrap()
 }
 
@@ -255,7 +256,7 @@ fn the_steps_for_a_crashed_member_come_first_and_stay_until_they_are_closed() {
 #[ignore = "system"]
 fn the_steps_for_a_total_outage_fail_at_the_comparison_until_the_store_is_restored() {
     with_browser(1, |operator, store, browser| {
-        let _beamlink = operator.join(browser);
+        let beamlink = operator.join(browser);
         operator.wait_for_backup();
         browser.wait("$('verdict').textContent.includes('leads reg_gh')");
         store.members.pop().unwrap().terminate(LIMIT);
@@ -281,6 +282,14 @@ fn the_steps_for_a_total_outage_fail_at_the_comparison_until_the_store_is_restor
         assert!(operator.events("read orders").contains("placed"));
         assert_eq!(browser.value(&format!("{card}.matches('.past')")), true);
         assert_eq!(browser.complaints(), Vec::<String>::new());
+
+        // A guest that starts during the outage knows the store only from its backup.
+        browser.open("about:blank");
+        drop(beamlink);
+        store.members.pop().unwrap().kill9();
+        let _beamlink = operator.join(browser);
+        browser.wait("$('verdict').textContent.includes('No member of reg_gh answers')");
+        browser.wait("$('next').textContent.includes('No member runs')");
     });
 }
 

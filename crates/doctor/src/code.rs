@@ -153,25 +153,29 @@ fn wait() -> Steps {
         .role(Role::Wait)
 }
 
-/// Returns the remedy for an erased store, which tells the user to run `command` on the `host` of
-/// the backup. Pass no host if no backup is known, and the command has the placeholder `DIR`.
-pub(crate) fn restore(command: String, host: Option<&str>) -> Steps {
+/// Returns the remedy for an erased store, which tells the user to run the commands `restore` and
+/// `compare` on the `host` of the backup. Pass no host if no backup is known, and the commands have
+/// the placeholder `DIR`.
+pub(crate) fn restore(restore: String, compare: String, host: Option<&str>) -> Steps {
     let run = match host {
         Some(host) => passive(format!(
             ". On {host} or its Docker host, as root or the owner of the backup, run "
         ))
-        .command(command),
+        .command(restore),
         None => passive(". Run ")
-            .command(command)
+            .command(restore)
             .text(", where DIR is the directory of a backup, or an export"),
     };
     stop_writes()
         + passive(". Wait until each node of the store runs")
         + run
         + passive(
-            ". If it prints a plan and another command, read the plan before you run that. Then \
-             start the writes",
+            ". If you have exported the members, add `saved/STORE/*` there and in the comparison. \
+             If it prints a plan and another command, read the plan before you run that. Start the \
+             writes only after ",
         )
+        .command(compare)
+        .text(" has succeeded")
 }
 
 fn by_hand() -> Steps {
@@ -1041,7 +1045,11 @@ codes! {
     StoreErased = "store-erased", ExEsdb, Fault {
         title: "A store has lost its events",
         means: "the store was erased, and applications now write to new, empty streams",
-        remedy: restore("beamlink events restore DIR".to_owned(), None),
+        remedy: restore(
+            "beamlink events restore DIR".to_owned(),
+            "beamlink events compare DIR".to_owned(),
+            None,
+        ),
         more: "Only a running `join` with `--backup` or `--http` notices this, and the doctor asks \
             it. Add `--alone` if the store has only one member. The finding can end before the \
             restore has. To do without the events, move the backup's marked files away \

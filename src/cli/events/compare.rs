@@ -57,8 +57,8 @@ impl Action for Compare {
 }
 
 impl Compare {
-    /// Returns the first line of a successful comparison. The store may still lack overwritten
-    /// events or omitted snapshots, so the line counts those.
+    /// Returns the first line of a successful comparison. It counts the overwritten events that the
+    /// store lacks, or else the omitted snapshots.
     fn success(&self, store: &Store, compared: &Compared) -> String {
         let (name, files) = (store.name(), of(compared.files.len() as u64, "file"));
         match (compared.overwritten, compared.omitted_snapshots) {

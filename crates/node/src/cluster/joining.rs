@@ -92,8 +92,8 @@ impl Rings {
 struct Check {
     at: Instant,
     rings: Rings,
-    /// Whether this or an earlier check has allowed a dial. Only then is the node left if a ring
-    /// appears, because any other connection is not this module's.
+    /// Whether this or an earlier check has allowed a dial. If a ring appears later, we disconnect
+    /// only from such a node, because the program or discovery has made the other connections.
     was_allowed: bool,
 }
 

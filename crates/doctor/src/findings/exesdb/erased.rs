@@ -107,11 +107,19 @@ fn finding(store: &str, judgement: Option<&Judgement>, report: Option<Report<'_>
     let mut nodes = Vec::from_iter(sides().flat_map(|side| side.nodes.clone()));
     let leader = sides().find_map(|side| side.leader.as_ref());
     let is_alone = report.is_some_and(|(_, loss)| loss.had_one_member);
-    let command = |path| commands::restore(path, store, leader.or(nodes.first()), is_alone);
+    let node = leader.or(nodes.first());
+    let remedy = |path, host| {
+        let compare = commands::of_saved("compare", Some(path), None, Some(store), node);
+        restore(
+            commands::restore(path, store, node, is_alone),
+            compare,
+            host,
+        )
+    };
     let backup = report.and_then(|(guest, loss)| Some((guest.host(), loss.directory.as_deref()?)));
     let steps = match backup {
-        Some((host, directory)) => restore(command(directory), Some(host)),
-        None => restore(command("DIR"), None).with_placeholders(),
+        Some((host, directory)) => remedy(directory, Some(host)),
+        None => remedy("DIR", None).with_placeholders(),
     };
     let seen = match report {
         Some((

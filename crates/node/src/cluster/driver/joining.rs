@@ -11,7 +11,7 @@ use crate::{NodeName, task};
 
 /// For how long a heartbeat with another secret counts as that of a running member. libcluster
 /// sends one at least every 5 s, but none during a dial, which can take 7 s.
-const REJECTION_COUNTS: Duration = Duration::from_secs(30);
+const REJECTION_LIFETIME: Duration = Duration::from_secs(30);
 
 /// The heartbeats that have arrived with another secret.
 #[derive(Debug, Default)]
@@ -27,7 +27,8 @@ impl Rejections {
         if count > self.count {
             (self.count, self.last) = (count, Some(now));
         }
-        self.last.is_some_and(|last| now < last + REJECTION_COUNTS)
+        self.last
+            .is_some_and(|last| now < last + REJECTION_LIFETIME)
     }
 }
 

@@ -186,8 +186,9 @@ fn stop_writes(stores: &[Store<'_>]) -> Steps {
 /// Returns the step that exports each running replica. The nodes `unknown` may have more.
 fn export(stores: &[Store<'_>], unknown: &[NodeName]) -> Steps {
     let mut step = passive(format!(
-        "Move an earlier directory `{SAVED_DIRECTORY}` away only if its comparison has succeeded, \
-         or if you have emptied the store on purpose. Otherwise it may be the only copy. Then \
+        "A restore would store the events of an earlier directory `{SAVED_DIRECTORY}`. Move that \
+         away if its comparison has succeeded, if it is from another cluster, or if you have \
+         emptied the store on purpose. Otherwise keep it, because it may be the only copy. Then \
          export each running replica, which you can repeat at any time"
     ));
     for store in stores {
@@ -218,8 +219,8 @@ fn start(absent: &[NodeName], wait: Steps) -> Steps {
     passive(format!(
         "Copy the data directories of the members that are down{names}. Then start them and any \
          new one with `{FIX}`, 3 s apart. A member that does not answer may still run, so look \
-         before you start it. For a node that runs, the finding's repair replaces the start. Wait \
-         until "
+         before you start it. If it runs, export it, too, from its own host. For a node that runs, \
+         the finding's repair replaces the start. Wait until "
     )) + wait.text(
         ". That wait must include any new member. If the wait fails, as for `swarm`, \
          keep the writes off, run the repairs that the doctor prints until it finds no fault, and \
