@@ -1,15 +1,17 @@
 //! What a node does on all nodes right after its start. A broadcast once returned `Ok` after the
 //! first connection, and missed the rest of the cluster.
 
+use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
 
 use beamlink::cluster::MembershipConfig;
+use beamlink::gossip::Gossip;
 use beamlink::node::{NodeBuilder, NotJoined};
 use beamlink::otp::gen_server;
 use beamlink::otp::pubsub::PubSubError;
 use beamlink::runtime::SendError;
 use beamlink::term::Term;
-use beamlink::{Cookie, Node, NodeName};
+use beamlink::{Cookie, GossipSecret, Node, NodeName};
 use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 use interop::BeamNode;
@@ -200,6 +202,34 @@ fn a_guest_counts_if_no_member_is_known() {
     });
 }
 
+/// A node that took a tool for its cluster would not wait for the members that it finds later.
+#[test]
+fn a_tool_that_has_dialled_a_node_is_not_its_cluster() {
+    on_ground(|ground| {
+        let _tokio = ground.tokio.enter();
+        for (own, is_hidden) in [("zz_maint_seen", false), ("zz_maint_unseen", true)] {
+            let node = ground.node(name(own).as_str(), is_hidden);
+            let connect = beamlink::connect(node.name().as_str()).epmd_port(ground.epmd.port());
+            let _visitor = ground
+                .run(connect.cookie(ground.cookie()).into_future())
+                .unwrap();
+            ground.until(|| node.runtime().peers().len(), 1);
+            assert_eq!(ground.run(node.joined()), Err(NotJoined::NoPeers));
+        }
+
+        let (node, shell) = (
+            ground.node(OWN, false),
+            ground.node("shell@localhost", true),
+        );
+        ground.connect(&shell, "zz_maint_rust");
+        ground.until(|| node.runtime().peers().len(), 1);
+        assert_eq!(ground.run(node.joined()), Err(NotJoined::NoPeers));
+        let other = ground.node(OTHER, false);
+        ground.connect(&other, "zz_maint_rust");
+        ground.until(|| ground.run(node.joined()), Ok(()));
+    });
+}
+
 #[test]
 fn a_node_that_expects_no_connection_does_not_wait() {
     on_ground(|ground| {
@@ -323,6 +353,58 @@ fn with_a_wrong_cookie_a_broadcast_fails_also_beside_a_subscriber() {
         groups.join(1, member.pid()).unwrap();
         let missed = SendError::NotJoined(node.name().atom().clone());
         assert_eq!(ground.run(groups.broadcast(1, &1)), Err(missed));
+    });
+}
+
+/// Checks that a broadcast of `node` fails although an own subscriber gets it, and returns why.
+fn reason_for_failed_broadcast(ground: &Loopback, node: &Node) -> NotJoined {
+    let mut own = node.pubsub(PUBSUB).unwrap().subscribe::<i64>("t").unwrap();
+    let sent = ground.run(broadcast(node, 1));
+    assert_eq!(next(ground, &mut own), 1);
+    match sent {
+        Err(PubSubError::NotJoined(reason)) => reason,
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+#[ignore = "system"]
+fn with_a_wrong_secret_a_broadcast_fails_also_beside_a_subscriber() {
+    on_ground(|ground| {
+        let (_tokio, port) = (ground.tokio.enter(), interop::udp());
+        let start = |name, secret| {
+            let gossip = Gossip::default()
+                .port(port)
+                .secret(GossipSecret::new(secret));
+            let gossip = gossip.multicast_addr([239, 255, 0, 9].into());
+            let builder = ground
+                .builder(name)
+                .gossip(gossip.multicast_if(Ipv4Addr::LOCALHOST));
+            ground.run(builder.start()).unwrap()
+        };
+        let (node, _member) = (start(OWN, "wrong"), start("a@localhost", "right"));
+        let reason = reason_for_failed_broadcast(ground, &node);
+        assert_eq!(reason, NotJoined::HeartbeatsRejected);
+    });
+}
+
+/// Only the list of a guest says that the member runs, because the member answers no dial.
+#[test]
+#[ignore = "system"]
+fn beside_a_frozen_member_that_a_guest_lists_a_broadcast_fails() {
+    on_ground(|ground| {
+        let _tokio = ground.tokio.enter();
+        let [a] = beams(ground, [("a", 1)]);
+        let other = ground.node(OTHER, false);
+        ground.connect(&other, "a");
+        a.freeze();
+        let node = ground.builder(OWN).peer(other.name().clone());
+        let node = ground.run(node.start()).unwrap();
+        let reason = reason_for_failed_broadcast(ground, &node);
+        let is_pending =
+            matches!(&reason, NotJoined::Pending { member, .. } if *member == name("a"));
+        assert!(is_pending, "{reason}");
+        a.thaw();
     });
 }
 
