@@ -5,6 +5,7 @@ use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
 
 use beamlink::cluster::MembershipConfig;
+use beamlink::epmd::EpmdMode;
 use beamlink::gossip::Gossip;
 use beamlink::node::{NodeBuilder, NotJoined};
 use beamlink::otp::gen_server;
@@ -367,24 +368,40 @@ fn reason_for_failed_broadcast(ground: &Loopback, node: &Node) -> NotJoined {
     }
 }
 
+/// Starts a node that gossips on the loopback interface.
+fn gossiping(ground: &Loopback, builder: NodeBuilder, port: u16, secret: &str) -> Node {
+    let gossip = Gossip::default()
+        .port(port)
+        .secret(GossipSecret::new(secret))
+        .multicast_addr([239, 255, 0, 9].into())
+        .multicast_if(Ipv4Addr::LOCALHOST);
+    ground.run(builder.gossip(gossip).start()).unwrap()
+}
+
 #[test]
 #[ignore = "system"]
 fn with_a_wrong_secret_a_broadcast_fails_also_beside_a_subscriber() {
     on_ground(|ground| {
         let (_tokio, port) = (ground.tokio.enter(), interop::udp());
-        let start = |name, secret| {
-            let gossip = Gossip::default()
-                .port(port)
-                .secret(GossipSecret::new(secret));
-            let gossip = gossip.multicast_addr([239, 255, 0, 9].into());
-            let builder = ground
-                .builder(name)
-                .gossip(gossip.multicast_if(Ipv4Addr::LOCALHOST));
-            ground.run(builder.start()).unwrap()
-        };
-        let (node, _member) = (start(OWN, "wrong"), start("a@localhost", "right"));
+        let _member = gossiping(ground, ground.builder("a@localhost"), port, "right");
+        let node = gossiping(ground, ground.builder(OWN), port, "wrong");
         let reason = reason_for_failed_broadcast(ground, &node);
         assert_eq!(reason, NotJoined::HeartbeatsRejected);
+    });
+}
+
+#[test]
+#[ignore = "system"]
+fn beside_a_member_that_is_heard_but_cannot_be_dialled_a_broadcast_fails() {
+    on_ground(|ground| {
+        let (_tokio, port) = (ground.tokio.enter(), interop::udp());
+        // The member has no EPMD, so neither node finds the port of the other.
+        let member = ground.builder("a@localhost").epmd(EpmdMode::None);
+        let member = member.epmd_port(interop::tcp()).dist_port(interop::tcp());
+        let _member = gossiping(ground, member, port, "same");
+        let node = gossiping(ground, ground.builder(OWN), port, "same");
+        let reason = reason_for_failed_broadcast(ground, &node);
+        assert!(matches!(reason, NotJoined::Pending { .. }), "{reason}");
     });
 }
 

@@ -337,6 +337,50 @@ fn a_conflict_stream_with_a_whole_history_is_restored_as_it_is() {
     assert_eq!(world.cluster.shown(), expected);
 }
 
+/// Returns the plan of a restore of `saved` into `stored`, and the store afterwards. All three
+/// stores are written as `Cluster::shown` prints them.
+fn restored(saved: &str, stored: &str) -> (RestorePlan, String) {
+    let mut world = World::new();
+    let fill = |world: &mut World, streams: &str| {
+        for (stream, ids) in streams
+            .split(' ')
+            .filter_map(|stream| stream.split_once(':'))
+        {
+            for id in ids.split(',') {
+                world.cluster.push(stream.into(), id.parse().unwrap());
+            }
+        }
+    };
+    // Create the events with the ids 1 to 9.
+    world.cluster.append("all", 9);
+    world.cluster.erase();
+    fill(&mut world, saved);
+    let export = [world.export()];
+    world.cluster.erase();
+    fill(&mut world, stored);
+    (world.restore_files(&export), world.cluster.shown())
+}
+
+#[test]
+fn a_losing_history_does_not_continue_the_conflict_stream_of_another_one() {
+    let (plan, store) = restored("a:1,2", "a:5,6,7 a.conflict-1:3");
+    assert_eq!(store, "a:5,6,7 a.conflict-1:3 a.conflict-2:1,2");
+    assert_eq!(plan.unsaved_events, 4);
+}
+
+#[test]
+fn a_saved_conflict_stream_is_not_restored_if_its_events_are_in_another_one() {
+    let (_, store) = restored("a:9 a.conflict-1:3", "a:9 a.conflict-2:3");
+    assert_eq!(store, "a:9 a.conflict-2:3");
+}
+
+#[test]
+fn a_doubled_event_is_no_seam_unless_another_history_differs_there() {
+    let (plan, store) = restored("a:1,2,3,4 b:5", "a:1,2,3 a.conflict-1:2");
+    assert_eq!(store, "a:1,2,3,4 a.conflict-1:2 b:5");
+    assert_eq!(plan.earlier_conflicts, ["a"]);
+}
+
 /// The file once got the restored tail behind the late events, and won with that mixture.
 #[test]
 fn a_restore_does_not_splice_the_file_of_the_backup() {
