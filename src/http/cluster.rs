@@ -99,6 +99,7 @@ impl Sources<'_> {
             left: remaining.map_or(&[], |remaining| &remaining.left),
             unexamined: &unexamined,
             silent_stores: past.silent_stores(self.survey),
+            knows_members: !past.stores().is_empty(),
             leaders: leaders.collect(),
             waiting: observer.why_waiting(),
             advice: observer.advice(),

@@ -59,6 +59,8 @@ pub(super) struct Evidence<'a> {
     pub(super) unexamined: &'a [NodeName],
     /// The known stores of which no member answers.
     pub(super) silent_stores: Vec<String>,
+    /// Whether this node has ever learned the members of a store.
+    pub(super) knows_members: bool,
     /// Each store with its leader.
     pub(super) leaders: Vec<(&'a str, &'a str)>,
     /// Why this node waits before it joins.
@@ -90,7 +92,13 @@ impl Evidence<'_> {
         let named = |fault: &Finding| format!("{}: {}", fault.code.title(), subject_of(fault));
         let mut detail = match (has_answer, worst, doubt) {
             _ if !self.silent_stores.is_empty() && self.waiting.is_none() => {
-                format!("No member of {} answers", self.silent_stores.join(" or "))
+                // Name the fault if no member has ever answered, as with a wrong cookie.
+                let cause = worst.filter(|_| !self.knows_members);
+                let cause = cause.map_or_default(|fault| format!(". {}", named(fault)));
+                format!(
+                    "No member of {} answers{cause}",
+                    self.silent_stores.join(" or ")
+                )
             }
             (true, Some(fault), _) => named(fault),
             (true, None, Some(doubt)) => doubt,
@@ -148,7 +156,7 @@ impl Evidence<'_> {
         let text = match is_outage && worst.is_none() {
             true => format!(
                 "if the members are down, take the steps under \"No member runs\" in \
-                 docs/guides/operate-exesdb.md; otherwise, {text}"
+                 docs/guides/operate-exesdb.md. If they run: {text}"
             ),
             false => text,
         };

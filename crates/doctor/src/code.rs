@@ -170,9 +170,9 @@ pub(crate) fn restore(restore: String, compare: String, host: Option<&str>) -> S
         + passive(". Wait until each node of the store runs")
         + run
         + passive(
-            ". If you have exported the members, add `saved/STORE/*` there and in the comparison. \
-             If it prints a plan and another command, read the plan before you run that. Start the \
-             writes only after ",
+            ". If you have exported the members just before the loss, add those files to that \
+             command and to the comparison. If it prints a plan and another command, read the plan \
+             before you run that. Start the writes only after ",
         )
         .command(compare)
         .text(" has succeeded")

@@ -19,6 +19,7 @@ use super::version::{self, CANNOT_EXPORT};
 use super::{cluster_monitor, joins, members, restarts};
 use crate::NodeName;
 use crate::cluster::exesdb::{FIX, fix_command};
+use crate::code::Code;
 use crate::finding::Finding;
 use crate::findings::majority::answered;
 use crate::remedy::{Effect, Role, Steps, passive};
@@ -126,10 +127,17 @@ pub(crate) fn add_precautions(
         !steps.any(|(_, command)| Some(command) == export.as_ref())
     });
     // Give the last of several members the ordinary steps, which wait for the right number of
-    // members. Keep the steps for a lone node beside a remedy that only connects nodes. That remedy
-    // does not lead to the ordinary steps, and can make the member delete its replica.
-    let only_connects = |finding: &Finding| finding.plan().effect() == Effect::Connects;
-    if !found.iter().any(only_connects) {
+    // members. Do that only if each remedy just starts or restarts a node. Another repair, such as
+    // an open port, can connect the member without those steps, so that it deletes its replica.
+    let only_starts = |finding: &Finding| {
+        use Code::{ClusterMonitorCrashes, MemberDown, NodeUnknown};
+
+        matches!(
+            finding.code,
+            MemberDown | NodeUnknown | ClusterMonitorCrashes
+        ) && finding.plan().effect() != Effect::Connects
+    };
+    if (found.iter()).all(|finding| is_passive(finding) || only_starts(finding)) {
         lone.retain(|(node, store)| {
             !members::known(all, services).any(|(_, known)| {
                 let had_others = known.members.len() > 1 && known.members.contains(node);

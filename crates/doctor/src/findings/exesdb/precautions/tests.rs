@@ -346,10 +346,15 @@ fn the_last_of_several_members_gets_the_ordinary_steps_and_a_lone_node_a_compari
             "{}",
             found[0]
         );
-        // The repair of the host can erase the store, also if another remedy has ordinary steps.
-        for other in [Code::NodeUnknown, Code::ClusterMonitorCrashes] {
+        // A repair of the network can erase the store, also if another remedy has ordinary steps.
+        for (code, other) in [
+            (Code::HostUnresolved, Code::NodeUnknown),
+            (Code::HostUnresolved, Code::ClusterMonitorCrashes),
+            (Code::HostSilent, Code::MemberDown),
+            (Code::PortFiltered, Code::MemberDown),
+        ] {
             let mut found = [
-                Finding::new(Code::HostUnresolved, Subject::Host("x".into()), ""),
+                Finding::new(code, Subject::Host("x".into()), ""),
                 Finding::new(other, Subject::Node(name("a@h")), ""),
             ];
             finish(&mut found, &survey);

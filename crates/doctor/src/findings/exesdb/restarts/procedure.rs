@@ -186,10 +186,10 @@ fn stop_writes(stores: &[Store<'_>]) -> Steps {
 /// Returns the step that exports each running replica. The nodes `unknown` may have more.
 fn export(stores: &[Store<'_>], unknown: &[NodeName]) -> Steps {
     let mut step = passive(format!(
-        "A restore would store the events of an earlier directory `{SAVED_DIRECTORY}`. Move that \
-         away if its comparison has succeeded, if it is from another cluster, or if you have \
-         emptied the store on purpose. Otherwise keep it, because it may be the only copy. Then \
-         export each running replica, which you can repeat at any time"
+        "If a directory `{SAVED_DIRECTORY}` is left from an earlier occasion, a restore would \
+         store its events. Move it away if its comparison has succeeded, if it is from another \
+         cluster, or if you have emptied the store on purpose. Otherwise keep it, because it may \
+         be the only copy. Then export each running replica, which you can repeat at any time"
     ));
     for store in stores {
         let Some(id) = store.id.filter(|_| !store.running.is_empty()) else {
@@ -217,10 +217,11 @@ fn start(absent: &[NodeName], wait: Steps) -> Steps {
         nodes => format!(" (missing now: {})", listed(nodes)),
     };
     passive(format!(
-        "Copy the data directories of the members that are down{names}. Then start them and any \
-         new one with `{FIX}`, 3 s apart. A member that does not answer may still run, so look \
-         before you start it. If it runs, export it, too, from its own host. For a node that runs, \
-         the finding's repair replaces the start. Wait until "
+        "A member that does not answer may still run, so look first. If its store runs, export it \
+         on its own host, and copy that file to `{SAVED_DIRECTORY}/STORE/` here. Copy the data \
+         directories of the members that are down{names}. Then start them and any new one with \
+         `{FIX}`, 3 s apart. For a node that runs, the finding's repair replaces the start. Wait \
+         until "
     )) + wait.text(
         ". That wait must include any new member. If the wait fails, as for `swarm`, \
          keep the writes off, run the repairs that the doctor prints until it finds no fault, and \
