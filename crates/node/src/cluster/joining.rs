@@ -93,7 +93,7 @@ struct Check {
     at: Instant,
     rings: Rings,
     /// Whether this or an earlier check has allowed a dial. If a ring appears later, we disconnect
-    /// only from such a node, because the program or discovery has made the other connections.
+    /// only if this is set, because otherwise the program or discovery has made the connection.
     was_allowed: bool,
 }
 

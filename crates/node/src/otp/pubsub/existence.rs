@@ -67,9 +67,9 @@ impl Existence {
         let mut connections = runtime.connections();
         connections.retain(|connection| connection.has(Flags::SPAWN));
         let is_not_beam = |peer: &Arc<Connection>| peer.attached.get::<Latest>(group).is_not_beam();
-        // Skip the questions if all peers are guests, because a guest lacks the worker whenever it
-        // has no subscriber. A node that has not joined does ask them, because its broadcast fails
-        // unless one of them subscribes.
+        // Skip the questions if all peers are guests. A guest has the worker only while it has a
+        // subscriber, so its "no" proves nothing. A node that has not joined does ask them, because
+        // its broadcast fails unless one of them subscribes.
         if runtime.has_joined() && connections.iter().all(is_not_beam) {
             return false;
         }
