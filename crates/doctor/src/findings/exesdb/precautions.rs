@@ -24,7 +24,7 @@ use crate::finding::Finding;
 use crate::findings::majority::answered;
 use crate::remedy::{Effect, Role, Steps, passive};
 use crate::severity::Severity;
-use crate::survey::{Examined, Facts, Services};
+use crate::survey::{Examined, Facts, KnownStore, Services};
 
 /// The warning that precedes the remedies of a failing report. It is omitted if no remedy starts or
 /// connects a node.
@@ -128,23 +128,19 @@ pub(crate) fn add_precautions(
     });
     // Give the last of several members the ordinary steps, which wait for the right number of
     // members. Do that only if each remedy just starts or restarts a node. Another repair, such as
-    // an open port, can connect the member without those steps, so that it deletes its replica.
-    let only_starts = |finding: &Finding| {
-        use Code::{ClusterMonitorCrashes, MemberDown, NodeUnknown};
-
-        matches!(
-            finding.code,
-            MemberDown | NodeUnknown | ClusterMonitorCrashes
-        ) && finding.plan().effect() != Effect::Connects
+    // opening a port, can connect the member before its export. It then deletes its replica.
+    let only_starts = |finding: &Finding| match finding.code {
+        Code::MemberDown | Code::NodeUnknown => finding.plan().effect() == Effect::Joins,
+        code => code == Code::ClusterMonitorCrashes,
     };
-    if (found.iter()).all(|finding| is_passive(finding) || only_starts(finding)) {
-        lone.retain(|(node, store)| {
-            !members::known(all, services).any(|(_, known)| {
-                let had_others = known.members.len() > 1 && known.members.contains(node);
-                had_others && *store == Some(known.store.as_str())
-            })
-        });
-    }
+    let is_start = (found.iter()).all(|finding| is_passive(finding) || only_starts(finding));
+    let last_members = Vec::from_iter(lone.extract_if(.., |(node, store)| {
+        let had_others = |known: &KnownStore| {
+            let is_member = known.members.len() > 1 && known.members.contains(node);
+            is_member && *store == Some(known.store.as_str())
+        };
+        is_start && members::known(all, services).any(|(_, known)| had_others(known))
+    }));
     restarts::add_advice(found, all, &lone, services);
     let runs_exesdb = |node: &Examined| shows_exesdb(node) || node.has_exesdb(services);
     let has_backup = members::known(all, services).any(|(_, store)| store.directory.is_some());
@@ -155,7 +151,14 @@ pub(crate) fn add_precautions(
         return;
     }
     let split = found.iter().find(|finding| has_exports(finding));
-    let first = saving(warning, split, &lone, all, services);
+    let mut first = saving(warning, split, &lone, all, services);
+    // Warn of a repair all the same, because a member that seems to be down may be cut off.
+    first.extend(last_members.iter().map(|(node, _)| {
+        passive(format!(
+            "{node} is the last member of its store, so export it by the steps for a start before \
+             any repair, also of the network"
+        ))
+    }));
     for finding in found {
         finding.revise(|remedy| remedy.precaution = first.clone());
     }

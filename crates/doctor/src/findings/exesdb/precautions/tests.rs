@@ -335,6 +335,7 @@ fn the_last_of_several_members_gets_the_ordinary_steps_and_a_lone_node_a_compari
         assert_eq!(remedy.contains("export saved-s-a@h"), is_lone, "{remedy}");
         assert_eq!(remedy.contains("/backup saved/s/*"), !is_lone, "{remedy}");
         assert!(remedy.contains("events compare /backup "), "{remedy}");
+        assert_eq!(remedy.contains("before any repair"), !is_lone, "{remedy}");
         let mut found = [Finding::new(
             Code::HostUnresolved,
             Subject::Host("x".into()),
