@@ -34,6 +34,7 @@ pub mod eventstore;
 pub mod http_client;
 pub mod node;
 pub mod otp;
+mod request;
 #[doc(hidden)]
 pub mod resolve;
 pub mod runtime;

@@ -20,6 +20,7 @@ use super::{Event, Outage, Overview, RefusalKind, Request};
 use crate::NodeName;
 use crate::discovery::{StrategyView, Traffic};
 use crate::lock::Lock;
+use crate::request::reply;
 use crate::runtime::{PeerAddress, Runtime};
 
 /// Events that a slow user may fall behind.
@@ -102,27 +103,27 @@ impl Shared {
         &self.traffic
     }
 
+    /// Sends a request to the driver, and returns its answer, or `None` once it has ended.
+    async fn ask<T>(&self, request: impl FnOnce(oneshot::Sender<T>) -> Request) -> Option<T> {
+        let (sender, answer) = oneshot::channel();
+        self.driver.send(request(sender)).ok()?;
+        reply(&self.driver, answer).await
+    }
+
     /// What the driver knows now; `None` once it has ended.
     pub(crate) async fn overview(&self) -> Option<Overview> {
-        let (sender, answer) = oneshot::channel();
-        self.driver.send(Request::Look(sender)).ok()?;
-        answer.await.ok()
+        self.ask(Request::Look).await
     }
 
     /// What each strategy has found; `None` once the driver has ended.
     pub(crate) async fn strategies(&self) -> Option<Vec<StrategyView>> {
-        let (sender, answer) = oneshot::channel();
-        self.driver.send(Request::Strategies(sender)).ok()?;
-        answer.await.ok()
+        self.ask(Request::Strategies).await
     }
 
     /// Why `node` was lost and is not dialled again yet; `None` if it was not lost, or may be dialled now.
     pub(crate) async fn outage(&self, node: &NodeName) -> Option<Outage> {
-        let (sender, answer) = oneshot::channel();
-        self.driver
-            .send(Request::Outage(node.clone(), sender))
-            .ok()?;
-        answer.await.ok()?
+        let request = |sender| Request::Outage(node.clone(), sender);
+        self.ask(request).await?
     }
 
     /// Returns where `node` may be dialled now.
@@ -130,11 +131,8 @@ impl Shared {
     /// # Errors
     /// Returns how long it must not be dialled. Once the driver has ended, that time is zero.
     pub(crate) async fn may_dial(&self, node: &NodeName) -> Result<PeerAddress, Duration> {
-        let (sender, answer) = oneshot::channel();
-        // Ignore a failed send. If the driver has ended, the request is dropped with its `sender`,
-        // so the next line does not wait.
-        let _ = self.driver.send(Request::MayDial(node.clone(), sender));
-        answer.await.unwrap_or(Err(Duration::ZERO))
+        let request = |sender| Request::MayDial(node.clone(), sender);
+        self.ask(request).await.unwrap_or(Err(Duration::ZERO))
     }
 
     pub(crate) fn count_refused(&self, kind: RefusalKind) {

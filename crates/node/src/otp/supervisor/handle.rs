@@ -107,9 +107,8 @@ impl SupervisorHandle {
                 let _ = done.send(order(running).await);
             })
         });
-        // If the supervisor exits before it has run `order`, the sender `done` is dropped. Report
-        // that as `NoProcess`.
-        result.await.map_err(|_| SupervisorError::NoProcess)
+        let result = self.orders.result(result).await;
+        result.ok_or(SupervisorError::NoProcess)
     }
 
     /// Stops the children and then the supervisor, like `Supervisor.stop/2`.

@@ -1,6 +1,7 @@
 //! The process of a supervisor: carries out what [`Children`] decides.
 
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use futures_util::future::BoxFuture;
@@ -12,6 +13,7 @@ use super::requests::{self, Request};
 use super::spec::ChildSpec;
 use crate::log;
 use crate::otp::gen_server::{Effect, Message, System, asks_for_state, sent, tell_state};
+use crate::request::reply;
 use crate::runtime::{Caller as _, Exit, Process, Received, Runtime, catch_panic, is_orderly};
 use crate::term::{Atom, Pid, Term};
 use crate::throttle::log_throttled;
@@ -43,6 +45,11 @@ impl Orders {
             self.runtime.answer(&self.pid, &(&self.pid).into(), next);
         }
         is_taken
+    }
+
+    /// Waits for the result of an order. Returns `None` if the supervisor ends without running it.
+    pub(super) async fn result<T>(&self, result: oneshot::Receiver<T>) -> Option<T> {
+        reply(&self.queue, result).await
     }
 }
 

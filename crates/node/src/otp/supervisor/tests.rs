@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
+use tokio::task::JoinSet;
+
 use super::children::{Children, Key, Reaction, Step};
 use super::strategy::Intensity;
 use super::*;
@@ -201,4 +204,23 @@ fn simple_children_are_found_by_pid_and_forgotten_when_they_end() {
     model.children.end_all();
     assert_eq!(model.carry_out(None), "-a");
     assert_eq!(model.children.count(), ChildCounts::default());
+}
+
+/// A request must be sent just while the supervisor drops its queue, which happens in about one
+/// round of sixty.
+#[tokio::test(flavor = "multi_thread", worker_threads = 8)]
+async fn each_request_returns_although_the_supervisor_exits_meanwhile() {
+    let runtime = crate::otp::tests::runtime();
+    for _ in 0..200 {
+        let supervisor = Supervisor::new().start_handle(&runtime).await.unwrap();
+        let mut callers = JoinSet::new();
+        for supervisor in vec![supervisor.clone(); 8] {
+            callers.spawn(async move {
+                join_all((0..20).map(|_| supervisor.count_children())).await;
+            });
+        }
+        supervisor.stop(Term::atom("shutdown")).await;
+        let returned = tokio::time::timeout(30 * SECOND, callers.join_all()).await;
+        returned.expect("each request returns");
+    }
 }
