@@ -91,7 +91,7 @@ impl Evidence<'_> {
         let leads = |(store, leader): &(&str, &str)| format!("{leader} leads {store}");
         let named = |fault: &Finding| format!("{}: {}", fault.code.title(), subject_of(fault));
         let mut detail = match (has_answer, worst, doubt) {
-            _ if !self.silent_stores.is_empty() && self.waiting.is_none() => {
+            _ if self.is_outage() => {
                 // Name the fault if no member has ever answered, as with a wrong cookie.
                 let cause = worst.filter(|_| !self.knows_members);
                 let cause = cause.map_or_default(|fault| format!(". {}", named(fault)));
@@ -125,6 +125,11 @@ impl Evidence<'_> {
         }
     }
 
+    /// Returns whether no member of some store answers, although this node does not wait to join.
+    fn is_outage(&self) -> bool {
+        !self.silent_stores.is_empty() && self.waiting.is_none()
+    }
+
     /// Returns the next step for a state that is unknown.
     fn next(&self, worst: Option<&Finding>) -> Next {
         let advice = self.advice.clone();
@@ -152,8 +157,7 @@ impl Evidence<'_> {
             ("if that lasts, run".to_owned(), Some(command))
         };
         // Name the steps for a start, because no card has them if no member is known.
-        let is_outage = !self.silent_stores.is_empty() && self.waiting.is_none();
-        let text = match is_outage && worst.is_none() {
+        let text = match self.is_outage() && worst.is_none() {
             true => format!(
                 "if the members are down, take the steps under \"No member runs\" in \
                  docs/guides/operate-exesdb.md. If they run: {text}"
