@@ -83,7 +83,9 @@ fn a_node_of_ours_is_visited() {
         expect(&visit(words), 17, "", "cannot evaluate code");
     }
     for command in ["inspect", "top", "logs"] {
-        expect(&visit(&[command, &peer]), 17, "", "it is not a BEAM");
+        let said = visit(&[command, &peer]);
+        expect(&said, 17, "", "it is not a BEAM");
+        assert!(!format!("{said:?}").contains("note:"), "{said:?}");
     }
     join.signal("TERM");
     let (_, log) = join.end();

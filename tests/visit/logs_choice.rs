@@ -1,6 +1,6 @@
 //! Which of several handlers `beamlink logs` follows, and what it says if it can follow none.
 
-use crate::visit::ground::{LIMIT, Target, with_each};
+use crate::visit::ground::{LIMIT, PEER, Target, with_each};
 use crate::visit::logs::{logs, object};
 
 const PAID: &str = r#":logger.info("card <4242>", %{a: 1, b: 2})"#;
@@ -10,6 +10,7 @@ const PRINTS_A: &str = "formatter: {:logger_formatter, %{template: [:a, :msg]}}"
 const PRINTS_B: &str = "formatter: {:logger_formatter, %{template: [:b, :msg]}}";
 const MASKS: &str = "filters: [mask: {&Fixture.Handler.mask/2, []}]";
 const PROGRESS: &str = "filters: [quiet: {&:logger_filters.progress/2, :stop}]";
+const ONLY_DEBUG: &str = "filters: [only: {&:logger_filters.level/2, {:stop, :neq, :debug}}]";
 
 /// The id, the level and the further settings of a handler.
 type Handler<'a> = (&'a str, &'a str, &'a [&'a str]);
@@ -105,9 +106,23 @@ fn the_handler_is_chosen_by_its_kind_its_level_and_its_name() {
             ],
             masked,
         ),
-        // This node has no log, so it masks nothing.
+        (
+            [
+                ("app", "info", &[PRINTS_A]),
+                ("debug", "all", &[PRINTS_B, ONLY_DEBUG]),
+            ],
+            b,
+        ),
         (
             [("default", "none", &[PRINTS_A]), ("sasl", "all", &[MASKS])],
+            a,
+        ),
+        // This node has no log, so it masks nothing.
+        (
+            [
+                ("ssl_handler", "all", &[PRINTS_A]),
+                ("sasl", "all", &[MASKS]),
+            ],
             "<4242> {}",
         ),
     ];
@@ -118,7 +133,7 @@ fn the_handler_is_chosen_by_its_kind_its_level_and_its_name() {
         for (handlers, expected) in cases {
             set_handlers(ground, handlers);
             let mut events = logs(ground, &["--json", "--count", "1"]);
-            // The second event ends the command if it misses the first.
+            // Log a second event, so that the command exits even if it misses the first.
             ground
                 .beam
                 .value(&format!("{PAID}; :logger.alert(\"end\")"));
@@ -129,7 +144,16 @@ fn the_handler_is_chosen_by_its_kind_its_level_and_its_name() {
                 event["metadata"]
             );
             assert_eq!(shown, format!("card {expected}"), "{handlers:?}");
-            assert_eq!(events.end().2, "", "{handlers:?}");
+            // The command names the handler if others may write what its filters discard.
+            let has_others = !matches!(handlers[0].0, "ssl_handler" | "sasl");
+            let note = match *expected == masked && has_others {
+                true => format!(
+                    "beamlink: note: this command follows the log handler :shipper of {PEER}, so \
+                     only --unfiltered shows the events that its filters discard"
+                ),
+                false => String::new(),
+            };
+            assert_eq!(events.end().2.trim_end(), note, "{handlers:?}");
         }
     });
 }
@@ -152,6 +176,12 @@ fn handlers_that_cannot_be_followed_cause_one_warning() {
                 assert_eq!(stderr.matches(WARNING).count(), warnings, "{stderr}");
             }
         }
+
+        set_handlers(ground, &[("default", "none", &[MASKS])]);
+        let events = logs(ground, &["--count", "1"]);
+        ground.beam.value(PAID);
+        let (.., stderr) = events.end();
+        assert_eq!(stderr.matches(WARNING).count(), 1, "{stderr}");
 
         // Elixir replaces the handler `default` with its backends while the node boots.
         set_handlers(ground, &[("default", "all", &[]), ("backends", "all", &[])]);

@@ -8,30 +8,32 @@
 % filter is better, because it also gets the events that the handler's level or presets discard.
 
 % The handlers of ssl and sasl get only their own events.
-WritesLog = fun(#{id := Id, level := Level}) ->
-    Level =/= none andalso Id =/= ssl_handler andalso Id =/= sasl
-end,
+WritesLog = fun(#{id := Id}) -> Id =/= ssl_handler andalso Id =/= sasl end,
 IsRecognized = fun
     % Before Elixir 1.15, the console is a backend behind Elixir's own handler.
     (#{module := 'Elixir.Logger.Handler'}) ->
         Backends = application:get_env(logger, backends, []),
         lists:member(console, Backends)
             orelse lists:member('Elixir.Logger.Backends.Console', Backends);
-    % Each handler has a formatter, but many ignore it.
+    % Recognize OTP's own handlers, and any whose formatter was configured. The others have the
+    % default formatter, which they may never call.
     (#{module := Module, formatter := Formatter}) ->
         Module =:= logger_std_h orelse Module =:= logger_disk_log_h
             orelse Formatter =/= {logger_formatter, #{}}
 end,
-% OTP's preset filters hide no secrets: they choose by domain, by the node of the group leader, and
-% by whether an event is a progress report.
+% These filters of OTP hide no secrets: they choose by domain, by the node of the group leader, by
+% level, and by whether an event is a progress report.
 IsOfApplication = fun
     ({remote_gl, {_, stop}}) -> false;
     ({Id, {_, {log, _, _}}}) when Id =:= domain; Id =:= no_domain -> false;
-    ({Id, {Filter, _}}) -> Id =/= beamlink_logs andalso Filter =/= fun logger_filters:progress/2
+    ({Id, {Filter, _}}) ->
+        Id =/= beamlink_logs andalso Filter =/= fun logger_filters:progress/2
+            andalso Filter =/= fun logger_filters:level/2
 end,
 HasOwnFilters = fun(#{filters := Filters}) -> lists:any(IsOfApplication, Filters) end,
 % Returns a key that sorts the best handler first. It ends with the id, because the order of OTP's
-% list differs between releases.
+% list differs between releases. A handler at the level `none' comes last. It writes nothing, but
+% if there is no other, it still shows what the application wants to hide.
 Rank = fun(#{id := Id, level := Level} = Handler) ->
     Kind = case {Id, IsRecognized(Handler), HasOwnFilters(Handler)} of
         {default, _, _} -> 0;
@@ -40,8 +42,8 @@ Rank = fun(#{id := Id, level := Level} = Handler) ->
         _ -> unknown
     end,
     Severities = #{all => 0, debug => 1, info => 2, notice => 3, warning => 4, error => 5,
-                   critical => 6, alert => 7, emergency => 8},
-    {Kind, map_get(Level, Severities), Id}
+                   critical => 6, alert => 7, emergency => 8, none => 9},
+    {Level =:= none, Kind, map_get(Level, Severities), Id}
 end,
 
 fun() ->
@@ -52,9 +54,14 @@ fun() ->
     case lists:keysort(1, Ranked) of
         [] ->
             {primary, none};
-        [{{unknown, _, _}, _} | _] ->
+        [{{_, unknown, _, _}, _} | _] ->
             {primary, unknown};
-        [{_, #{id := Id} = Handler} | _] ->
-            {case HasOwnFilters(Handler) of true -> Id; false -> primary end, Handler}
+        [{_, #{id := Id, level := Level} = Handler} | _] ->
+            case HasOwnFilters(Handler) of
+                false -> {primary, Handler};
+                % No event reaches the filters of this handler.
+                true when Level =:= none -> {primary, unknown};
+                true -> {Id, Handler}
+            end
     end
 end.

@@ -1,6 +1,15 @@
-% Returns the node's primary log level, and that of its handler if our filter belongs there.
-% Otherwise the second level is `all'. The rest of the configuration stays on the node, because the
-% arguments of its filters and its metadata can hold passwords.
+% Returns {PrimaryLevel, Handler}. Handler is `nil' if our filter is a primary one, and otherwise
+% {Id, Level, HasOthers}. HasOthers says that further handlers may write events which the filters of
+% this one discard. It is false for the node's default handler, whose log the user expects.
+%
+% The rest of the configuration stays on the node, because the arguments of its filters and its
+% metadata can hold passwords.
 ReadHandler = script:include("handler.hrl"),
 {map_get(level, logger:get_primary_config()),
- case ReadHandler() of {primary, _} -> all; {_, #{level := Level}} -> Level end}.
+ case ReadHandler() of
+     {primary, _} ->
+         nil;
+     {Id, #{level := Level}} ->
+         Others = logger:get_handler_ids() -- [Id, ssl_handler, sasl],
+         {Id, Level, Others =/= [] andalso Id =/= default andalso Id =/= 'Elixir.Logger'}
+ end}.

@@ -9,7 +9,7 @@ use std::io;
 use std::time::Duration;
 
 use beamlink::node::Visitor;
-use beamlink::otp::erpc::Script;
+use beamlink::otp::erpc::{RpcError, Script};
 use beamlink::otp::job::JobBuilder;
 use beamlink::otp::logger::{self, Level};
 use beamlink::term::{Atom, StructTexts, Term};
@@ -34,7 +34,7 @@ use entry::Entry;
 pub(crate) struct LogsArgs {
     #[command(flatten)]
     target: Target,
-    /// Show only events of this level or a more severe one [default: everything that the node logs]
+    /// Show only events of this level or a more severe one [default: all levels]
     #[arg(short, long, ignore_case = true, value_parser = levels())]
     level: Option<Level>,
     /// Wait for the node if it is not running, and whenever it restarts
@@ -124,10 +124,13 @@ impl LogsArgs {
     async fn check_level(&self, visitor: &Visitor, limit: Duration) {
         let script = Script::new(include_bytes!("level.etf")).checking_atoms();
         let peer = visitor.peer();
-        let (primary, of_handler): (Atom, Atom) =
+        let (primary, handler): (Atom, Option<(Atom, Atom, bool)>) =
             match script.run(visitor.runtime(), peer, limit).await {
                 Ok(levels) => levels,
-                // Go on, because the job waits for a busy node, and explains a lasting failure.
+                // The peer is not a BEAM, which the job will report.
+                Err(RpcError::Undefined { .. } | RpcError::RunsNoCode(_)) => return,
+                // Continue without the levels. The job waits longer for a busy node, and reports
+                // the error if it lasts.
                 Err(_) => {
                     return console::note(format_args!(
                         "the log levels of {peer} cannot be read, so it may discard events"
@@ -148,14 +151,24 @@ impl LogsArgs {
                 primary.map_or("none", Level::as_str)
             ));
         }
+        let Some((id, level, has_others)) = handler.filter(|_| !self.unfiltered) else {
+            return;
+        };
+        let id = Term::Atom(id);
         if let Some(lowest) = primary.and(primary.max(self.level))
-            && let Some(of_handler) = Level::from_name(of_handler.as_str())
-            && of_handler > lowest
-            && !self.unfiltered
+            && let Some(level) = Level::from_name(level.as_str())
+            && level > lowest
         {
             console::note(format_args!(
-                "the log handler of {peer} has filters, and its level is {of_handler}, so only \
-                 --unfiltered shows less severe events"
+                "the log handler {} of {peer} has filters, and its level is {level}, so only \
+                 --unfiltered shows less severe events",
+                id.to_elixir()
+            ));
+        } else if has_others {
+            console::note(format_args!(
+                "this command follows the log handler {} of {peer}, so only --unfiltered shows \
+                 the events that its filters discard",
+                id.to_elixir()
             ));
         }
     }
