@@ -1,4 +1,8 @@
 //! SIGTERM erases the real ExESDB while its gateway writes, and `events restore` brings it back.
+//!
+//! ```sh
+//! TEST_OTP=otp27 EX_ESDB_PATH=DIR cargo test --test integration eventstore::erasures -- --ignored
+//! ```
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

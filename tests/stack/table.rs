@@ -25,10 +25,9 @@ CMD ["env", "EX_ESDB_CLUSTER_SECRET=another", "/opt/ex_esdb/bin/ex_esdb", "start
 const CRASHING: &str = r#"FROM good
 CMD ["false"]"#;
 
-/// The stack's settings. Its gossip port is among those that Linux gives to a socket that asks for
-/// any port, as Docker's name server does in each container. A node then fails with `eaddrinuse`.
 const SETTINGS: &str = include_str!("../../interop/ex-esdb/.env.cluster");
-/// The stack's gossip port, and the one that this table uses for its hundreds of containers.
+/// The stack's gossip port, and the one that this test uses instead. The first is in Linux's
+/// ephemeral range, so Docker's name server can take it, and a node then fails with `eaddrinuse`.
 const GOSSIP_PORTS: [&str; 2] = ["=45892", "=25892"];
 
 const NODES: [&str; 3] = ["ex-esdb0", "ex-esdb1", "ex-esdb2"];

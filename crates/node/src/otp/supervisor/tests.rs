@@ -206,8 +206,8 @@ fn simple_children_are_found_by_pid_and_forgotten_when_they_end() {
     assert_eq!(model.children.count(), ChildCounts::default());
 }
 
-/// A request must be sent just while the supervisor drops its queue, which happens in about one
-/// round of sixty.
+/// A hang needs a request that is sent while the supervisor drops its queue. That happens in about
+/// one round of sixty, so this test runs 200.
 #[tokio::test(flavor = "multi_thread", worker_threads = 8)]
 async fn each_request_returns_although_the_supervisor_exits_meanwhile() {
     let runtime = crate::otp::tests::runtime();
