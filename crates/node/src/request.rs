@@ -1,10 +1,10 @@
-//! Sends a request to a task through its channel, and waits for the reply.
+//! Waits for a task's reply to a request, and stops waiting if the task ends.
 
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::oneshot;
 
-/// Waits for the reply to a request that was sent to `requests`. Returns `None` if their receiver
-/// is dropped without a reply.
+/// Waits for the reply to a request that was sent to `requests`. Returns `None` if the task that
+/// receives them ends without replying.
 pub(crate) async fn reply<R, T>(
     requests: &UnboundedSender<R>,
     mut reply: oneshot::Receiver<T>,
