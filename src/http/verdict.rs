@@ -125,7 +125,8 @@ impl Evidence<'_> {
         }
     }
 
-    /// Returns whether no member of some store answers, although this node does not wait to join.
+    /// Returns whether some store has no member that answers. That is no outage while this node
+    /// still waits to join.
     fn is_outage(&self) -> bool {
         !self.silent_stores.is_empty() && self.waiting.is_none()
     }

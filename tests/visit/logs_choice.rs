@@ -111,7 +111,7 @@ fn the_handler_is_chosen_by_its_kind_its_level_and_its_name() {
                 ("app", "info", &[PRINTS_A]),
                 ("debug", "all", &[PRINTS_B, ONLY_DEBUG]),
             ],
-            b,
+            a,
         ),
         (
             [("default", "none", &[PRINTS_A]), ("sasl", "all", &[MASKS])],
@@ -144,12 +144,12 @@ fn the_handler_is_chosen_by_its_kind_its_level_and_its_name() {
                 event["metadata"]
             );
             assert_eq!(shown, format!("card {expected}"), "{handlers:?}");
-            // The command names the handler if others may write what its filters discard.
-            let has_others = !matches!(handlers[0].0, "ssl_handler" | "sasl");
-            let note = match *expected == masked && has_others {
+            // Only beside `progress` may another handler write what the followed one discards.
+            let note = match handlers[0].0 == "progress" {
                 true => format!(
-                    "beamlink: note: this command follows the log handler :shipper of {PEER}, so \
-                     only --unfiltered shows the events that its filters discard"
+                    "beamlink: note: this command shows only what the filters of the log handler \
+                     :shipper of {PEER} let through; --unfiltered shows the rest, and may show \
+                     secrets"
                 ),
                 false => String::new(),
             };

@@ -21,19 +21,21 @@ IsRecognized = fun
         Module =:= logger_std_h orelse Module =:= logger_disk_log_h
             orelse Formatter =/= {logger_formatter, #{}}
 end,
-% These filters of OTP hide no secrets: they choose by domain, by the node of the group leader, by
-% level, and by whether an event is a progress report.
+% OTP's preset filters hide no secrets: they choose by domain, by the node of the group leader, and
+% by whether an event is a progress report.
 IsOfApplication = fun
     ({remote_gl, {_, stop}}) -> false;
     ({Id, {_, {log, _, _}}}) when Id =:= domain; Id =:= no_domain -> false;
-    ({Id, {Filter, _}}) ->
-        Id =/= beamlink_logs andalso Filter =/= fun logger_filters:progress/2
-            andalso Filter =/= fun logger_filters:level/2
+    ({Id, {Filter, _}}) -> Id =/= beamlink_logs andalso Filter =/= fun logger_filters:progress/2
 end,
 HasOwnFilters = fun(#{filters := Filters}) -> lists:any(IsOfApplication, Filters) end,
+% Such a handler is less verbose than its level says, as a file that gets only debug events is.
+FiltersByLevel = fun(#{filters := Filters}) ->
+    lists:any(fun({_, {Filter, _}}) -> Filter =:= fun logger_filters:level/2 end, Filters)
+end,
 % Returns a key that sorts the best handler first. It ends with the id, because the order of OTP's
 % list differs between releases. A handler at the level `none' comes last. It writes nothing, but
-% if there is no other, it still shows what the application wants to hide.
+% if there is no other, we use its formatter, which may mask secrets.
 Rank = fun(#{id := Id, level := Level} = Handler) ->
     Kind = case {Id, IsRecognized(Handler), HasOwnFilters(Handler)} of
         {default, _, _} -> 0;
@@ -43,7 +45,7 @@ Rank = fun(#{id := Id, level := Level} = Handler) ->
     end,
     Severities = #{all => 0, debug => 1, info => 2, notice => 3, warning => 4, error => 5,
                    critical => 6, alert => 7, emergency => 8, none => 9},
-    {Level =:= none, Kind, map_get(Level, Severities), Id}
+    {Level =:= none, Kind, FiltersByLevel(Handler), map_get(Level, Severities), Id}
 end,
 
 fun() ->
@@ -54,12 +56,12 @@ fun() ->
     case lists:keysort(1, Ranked) of
         [] ->
             {primary, none};
-        [{{_, unknown, _, _}, _} | _] ->
+        [{{_, unknown, _, _, _}, _} | _] ->
             {primary, unknown};
         [{_, #{id := Id, level := Level} = Handler} | _] ->
             case HasOwnFilters(Handler) of
                 false -> {primary, Handler};
-                % No event reaches the filters of this handler.
+                % Its filters never run, so we cannot apply their masking.
                 true when Level =:= none -> {primary, unknown};
                 true -> {Id, Handler}
             end

@@ -1,6 +1,6 @@
 % Returns {PrimaryLevel, Handler}. Handler is `nil' if our filter is a primary one, and otherwise
-% {Id, Level, HasOthers}. HasOthers says that further handlers may write events which the filters of
-% this one discard. It is false for the node's default handler, whose log the user expects.
+% {Id, Level, HasOthers}. HasOthers is true if other handlers may write events that this one's
+% filters discard. It is false for the node's default handler, whose log the user expects.
 %
 % The rest of the configuration stays on the node, because the arguments of its filters and its
 % metadata can hold passwords.
@@ -10,6 +10,8 @@ ReadHandler = script:include("handler.hrl"),
      {primary, _} ->
          nil;
      {Id, #{level := Level}} ->
-         Others = logger:get_handler_ids() -- [Id, ssl_handler, sasl],
+         Others = [Other || Other <- logger:get_handler_ids() -- [Id, ssl_handler, sasl],
+                            {ok, Config} <- [logger:get_handler_config(Other)],
+                            map_get(level, Config) =/= none],
          {Id, Level, Others =/= [] andalso Id =/= default andalso Id =/= 'Elixir.Logger'}
  end}.

@@ -164,10 +164,11 @@ impl LogsArgs {
                  --unfiltered shows less severe events",
                 id.to_elixir()
             ));
-        } else if has_others {
+        }
+        if has_others {
             console::note(format_args!(
-                "this command follows the log handler {} of {peer}, so only --unfiltered shows \
-                 the events that its filters discard",
+                "this command shows only what the filters of the log handler {} of {peer} let \
+                 through; --unfiltered shows the rest, and may show secrets",
                 id.to_elixir()
             ));
         }
