@@ -144,7 +144,8 @@ fn the_handler_is_chosen_by_its_kind_its_level_and_its_name() {
                 event["metadata"]
             );
             assert_eq!(shown, format!("card {expected}"), "{handlers:?}");
-            // Only beside `progress` may another handler write what the followed one discards.
+            // Expect a note only beside the handler `progress`. In that case `logs` follows a
+            // handler with filters while another one writes, too.
             let note = match handlers[0].0 == "progress" {
                 true => format!(
                     "beamlink: note: this command shows only what the filters of the log handler \

@@ -15,8 +15,8 @@ IsRecognized = fun
         Backends = application:get_env(logger, backends, []),
         lists:member(console, Backends)
             orelse lists:member('Elixir.Logger.Backends.Console', Backends);
-    % Recognize OTP's own handlers, and any whose formatter was configured. The others have the
-    % default formatter, which they may never call.
+    % Recognize OTP's own handlers, and any whose formatter was configured. Any other has the
+    % default formatter only because OTP adds it, and may not use it.
     (#{module := Module, formatter := Formatter}) ->
         Module =:= logger_std_h orelse Module =:= logger_disk_log_h
             orelse Formatter =/= {logger_formatter, #{}}
@@ -29,7 +29,7 @@ IsOfApplication = fun
     ({Id, {Filter, _}}) -> Id =/= beamlink_logs andalso Filter =/= fun logger_filters:progress/2
 end,
 HasOwnFilters = fun(#{filters := Filters}) -> lists:any(IsOfApplication, Filters) end,
-% Such a handler is less verbose than its level says, as a file that gets only debug events is.
+% A handler with OTP's level filter may write fewer events than its level suggests.
 FiltersByLevel = fun(#{filters := Filters}) ->
     lists:any(fun({_, {Filter, _}}) -> Filter =:= fun logger_filters:level/2 end, Filters)
 end,

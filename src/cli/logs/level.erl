@@ -1,6 +1,6 @@
 % Returns {PrimaryLevel, Handler}. Handler is `nil' if our filter is a primary one, and otherwise
 % {Id, Level, HasOthers}. HasOthers is true if other handlers may write events that this one's
-% filters discard. It is false for the node's default handler, whose log the user expects.
+% filters discard. It is false for `default' and Elixir 1.14's `Logger', whose log users expect.
 %
 % The rest of the configuration stays on the node, because the arguments of its filters and its
 % metadata can hold passwords.
