@@ -72,7 +72,12 @@ fn the_off_switch_leaves_the_defect_as_it_is() {
 #[ignore = "system"]
 fn a_node_is_protected_before_it_sees_the_guest_and_again_after_its_restart() {
     on_ground(Network::new(&["node0"]), |ground| {
-        let [mut staying, mut restarted] = ["a", "b"].map(|name| exesdb(&ground, name, 0));
+        // The long tick time keeps the guest connected while it is frozen.
+        let start = |name| {
+            let options = ground.beam(name, 0).net_ticktime(240);
+            BeamNode::start(options.env("FIXTURE_EXESDB", "on")).unwrap()
+        };
+        let [mut staying, mut restarted] = ["a", "b"].map(start);
         let connect = format!("Node.connect(:{})", staying.name());
         restarted.value(&connect);
         witness(&mut staying);
@@ -83,8 +88,11 @@ fn a_node_is_protected_before_it_sees_the_guest_and_again_after_its_restart() {
 
         restarted.kill9();
         guest.wait_event(LIMIT, |event| is_event(event, "nodedown"));
-        let mut restarted = exesdb(&ground, "b", 0);
+        // Freeze the guest, or it could reconnect before the node watches for its `nodeup`.
+        guest.freeze();
+        let mut restarted = start("b");
         witness(&mut restarted);
+        guest.thaw();
         restarted.value(&format!("{connect}; Node.connect(:{})", ground.guest(0)));
         restarted.wait_until(SEEN, PROTECTED, LONG_LIMIT);
 
