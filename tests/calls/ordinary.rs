@@ -114,6 +114,7 @@ fn the_question_mark_converts_every_error() {
         gossip::SendError,
         gossip::Turn,
         node::ConnectError,
+        node::NotJoined,
         node::ParentError,
         node::StartError,
         node::ViaError,
