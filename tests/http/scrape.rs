@@ -86,7 +86,7 @@ fn number(text: &str, name: &str) -> f64 {
 }
 
 #[test]
-#[ignore = "system"]
+#[ignore = "system, alone"]
 fn a_thousand_slow_clients_delay_neither_ticks_nor_scrapes() {
     if let Err(missing) = interop::allow_open_files(1000) {
         return missing.skip();

@@ -63,9 +63,15 @@ impl Clients<'_> {
     /// Runs a command line on the host `at`, as a user would paste it.
     pub(super) fn run(&self, at: usize, line: &str) -> Output {
         let script = format!("beamlink() {{ \"$0\" \"$@\"; }}; {line}");
-        // On a busy machine, the clients would otherwise keep a node from booting.
+        // Lower the priority during the faults, because on a busy machine the clients would keep a
+        // node from booting. Later commands must finish, so they keep the usual priority.
+        let niceness = if self.is_running.load(Relaxed) {
+            "10"
+        } else {
+            "0"
+        };
         let mut shell = self.network.hosts[at].command("nice");
-        shell.args(["sh", "-c", &script, BEAMLINK]);
+        shell.args(["-n", niceness, "sh", "-c", &script, BEAMLINK]);
         shell.env("BEAMLINK_ENV_FILE", ".env.cluster");
         shell.current_dir(self.directory).output().unwrap()
     }
