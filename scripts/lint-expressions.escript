@@ -1,13 +1,19 @@
 #!/usr/bin/env escript
-%% Runs erl_lint on a file of expressions, such as those that beamlink lets a peer evaluate.
-%% Unbound variables are its arguments, and its first comment must name them. Any other error or
-%% warning fails.
+%% Runs erl_lint on files of expressions, such as those that beamlink lets a peer evaluate.
+%% A file's unbound variables are its arguments, and its first comment must name them. Any other
+%% error or warning fails.
 
 -spec main([string()]) -> no_return().
-main([File]) ->
+main(Files) ->
+    halt(min(lists:sum([lint(File) || File <- Files]), 1)).
+
+%% Prints the problems of a file, and returns their number.
+-spec lint(string()) -> non_neg_integer().
+lint(File) ->
     {ok, Source} = file:read_file(File),
-    {ok, Tokens, _} = erl_scan:string(unicode:characters_to_list(Source)),
-    {ok, Expressions} = erl_parse:parse_exprs(Tokens),
+    %% Match the name of the file too, so that a syntax error shows it.
+    {File, {ok, Tokens, _}} = {File, erl_scan:string(unicode:characters_to_list(Source))},
+    {File, {ok, Expressions}} = {File, erl_parse:parse_exprs(Tokens)},
     Arguments = [{Name, argument} || {_, _, {unbound_var, Name}} <- problems(Expressions, []),
                                      is_named(Name, Source)],
     Problems = problems(Expressions, lists:usort(Arguments)),
@@ -16,7 +22,7 @@ main([File]) ->
     Timed = timed_receives(Expressions),
     [io:format("~ts:~w: OTP 25 can crash in an evaluated receive with a timeout: use a timer~n",
                [File, Line]) || Line <- Timed],
-    halt(min(length(Problems) + length(Timed), 1)).
+    length(Problems) + length(Timed).
 
 -spec is_named(atom(), binary()) -> boolean().
 is_named(Variable, Source) ->
