@@ -1,7 +1,7 @@
 # Runs the tiers of CONTRIBUTING.md; release.yml says which steps are untested. A push to main runs
-# only the first, and a pull request also runs .ci/run. Both use libcluster and phoenix_pubsub from
-# Hex. The weekly run adds the parts of --all, as does the label "all tests" on a pull request. It
-# also runs the first tier with the newest Rust, OTP, Elixir and Hex packages.
+# only the first, and a pull request also runs .ci/run. Except for --current, both use libcluster
+# and phoenix_pubsub from Hex. The weekly run adds the parts of --all, as does the label "all tests"
+# on a pull request. It also runs the first tier with the newest Rust, OTP, Elixir and Hex packages.
 name: test
 
 on:
