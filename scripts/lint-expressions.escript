@@ -11,7 +11,7 @@ main(Files) ->
 -spec lint(string()) -> non_neg_integer().
 lint(File) ->
     {ok, Source} = file:read_file(File),
-    %% Match the name of the file too, so that a syntax error shows it.
+    %% Match `File` too, so that the `badmatch` of a syntax error names the file.
     {File, {ok, Tokens, _}} = {File, erl_scan:string(unicode:characters_to_list(Source))},
     {File, {ok, Expressions}} = {File, erl_parse:parse_exprs(Tokens)},
     Arguments = [{Name, argument} || {_, _, {unbound_var, Name}} <- problems(Expressions, []),

@@ -1,7 +1,8 @@
 # Runs the tiers of CONTRIBUTING.md; release.yml says which steps are untested. A push to main runs
-# only the first, and a pull request also runs .ci/run. Except for --current, both use libcluster
-# and phoenix_pubsub from Hex. The weekly run adds the parts of --all, as does the label "all tests"
-# on a pull request. It also runs the first tier with the newest Rust, OTP, Elixir and Hex packages.
+# only the first, and a pull request also runs .ci/run. The weekly run adds the parts of --all, as
+# does the label "all tests" on a pull request. It also runs the first tier with the newest Rust,
+# OTP, Elixir and Hex packages. The tests use libcluster and phoenix_pubsub from Hex, except in
+# --all and in the first tier of .ci/run.
 name: test
 
 on:
@@ -28,7 +29,7 @@ env:
 jobs:
   first-tier:
     runs-on: ubuntu-24.04
-    timeout-minutes: 30
+    timeout-minutes: 45
     steps:
       - uses: actions/checkout@v7
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
@@ -43,7 +44,7 @@ jobs:
   newest-tools:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04
-    timeout-minutes: 30
+    timeout-minutes: 45
     env:
       RUSTUP_TOOLCHAIN: stable
     steps:

@@ -64,7 +64,8 @@ impl Clients<'_> {
     pub(super) fn run(&self, at: usize, line: &str) -> Output {
         let script = format!("beamlink() {{ \"$0\" \"$@\"; }}; {line}");
         // Lower the priority during the faults, because on a busy machine the clients would keep a
-        // node from booting. Later commands must finish, so they keep the usual priority.
+        // node from booting. The checks after the faults keep the usual priority, because `tail`
+        // would otherwise not catch up there.
         let niceness = if self.is_running.load(Relaxed) {
             "10"
         } else {
